@@ -59,6 +59,8 @@ export interface Const extends Typed {
   readonly at?: number
   /** Stands for DEFAULT in a stored write (bind/stored-statement.ts). */
   readonly isDefault?: true
+  /** Marks the NULL for a field that a stored row has gained. It was not written, so it adds no dependency. */
+  readonly form?: 'implicit'
 }
 /** $n, from 1. */
 export interface Param extends Typed {

@@ -35,6 +35,8 @@ await db.script(
       create sequence lost; create domain orphan as int default nextval('lost'); alter sequence lost rename to found`
     : `create table mail (sender text, receiver text) partition by list (sender); create table old (receiver text, sender text);
       alter table mail attach partition old default; create view offers as table offer;
+      create table kind (id int primary key); insert into kind values (1); create table loaded (before int references kind);
+      alter table loaded disable trigger all; alter table loaded add after int references kind;
       create function reprice() returns text begin atomic
         update offer set cost = default; update offers set cost.cents = 5 returning cost::text; end`,
 )

@@ -38,10 +38,13 @@ for (const name of fixtureNames('definitions'))
     await check('insert into seat values (3) on conflict (id) do update set id = 4 returning id', 4)
     if (name === '0.2.0') {
       await check("select count(distinct conname)::int from pg_constraint where contypid = 'age'::regtype", 2)
+      await assert.rejects(db.query('update seat set id = id + 1'), { hint: /drop it and add it again/ })
       await check(problems, 'function lattice.public.pick, relation lattice.public.by_day, type lattice.public.orphan')
       await db.script("drop function pick; drop index by_day; alter domain orphan set default nextval('found')")
     } else {
       await check("insert into old values ('to', 'from') returning sender", 'from')
+      await check('insert into loaded values (9, 1) returning before', 9)
+      await assert.rejects(db.query('insert into loaded values (1, 9)'), { sqlstate: '23503' })
       await check('select reprice()', '(5,EUR,)')
       await check('update seat set id = id + 1 returning id', 2)
     }

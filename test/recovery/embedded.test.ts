@@ -91,6 +91,30 @@ test('a table and a database are restored under new names', async () => {
   assert.deepEqual(await column(before, 'select v from t order by id'), ['a', 'c'])
 })
 
+test('a restored table follows renamed labels, and is rejected if its values or policies would be misread', async () => {
+  await using db = await open(newPath())
+  const to = newPath()
+  await db.script(`
+    create type state as enum ('open', 'paid'); create type step as (n int, s state); create type pair as (a int, b int);
+    create table bill (s state default 'open' check (s <> 'paid'), steps step[] default '{"(1,paid)"}') partition by list (s);
+    create table due partition of bill for values in ('open'); insert into bill default values; alter table bill add last state default 'paid';
+    create table direct (p pair); create table nested (p pair[]); create table keyed (s step[] unique);
+    create table member (id int, gone int); create table guarded (id int); create policy p on guarded using (id in (select gone from member))`)
+  await db.backup(to)
+  await db.script(`alter type state rename value 'open' to 'new'; alter type state rename value 'paid' to 'open';
+    alter type step add attribute note text; alter type pair drop attribute a; alter table member drop gone cascade`)
+  const restore = (table: string) =>
+    db.query('select lattice_restore($1, $2)', [to, JSON.stringify({ table, as: `old_${table}` })])
+  await restore('bill')
+  await db.query('insert into old_bill default values')
+  assert.deepEqual(
+    await column(db, "select concat_ws(' ', s, steps[1], last) from old_bill where s = 'new'"),
+    Array(2).fill('new (1,open,) open'),
+  )
+  for (const table of ['direct', 'nested', 'keyed', 'guarded'])
+    await assert.rejects(restore(table), /is gone or has changed/, table)
+})
+
 test('encryption hides a marker that an uncompressed backup shows', async () => {
   await using db = await open(':memory:')
   await db.script("create table t (v text); insert into t values ('MARKER-4711')")

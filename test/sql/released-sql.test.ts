@@ -157,6 +157,21 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
     'alter table p set without cluster',
     'create table p1 partition of p (unique (n)) default; alter table p add foreign key (n) references p1 (n)',
     'create table kind (id int primary key); alter table only p add foreign key (n) references kind',
+    'alter table p add g int generated always as (n) stored; alter table only p alter g drop expression',
+    'alter table p add constraint k check (n > 0) not valid; alter table only p validate constraint k',
+    'create table p3 partition of p2 (primary key (n)) default; alter table p2 add unique (n); alter table p2 add primary key (n)',
+    `alter table kind add g int generated always as (id) stored;
+      create trigger g before update on kind for each row when (new is null) execute function suppress_redundant_updates_trigger()`,
+    'set local client_min_messages = warning; alter table p1 add constraint k check (n > 0)',
+    'alter table p3 add constraint k check (n > 0) not valid; alter table p2 add constraint k check (n > 0)',
+    'create unique index ready on p (n); alter table p add unique using index ready',
+    ['p2', 'p3']
+      .map(
+        (table) =>
+          `create trigger g before update on ${table} for each row execute function suppress_redundant_updates_trigger()`,
+      )
+      .join(';'),
+    'create type spot as (p point); create table spots as select 1 n, row(point(1, 1))::spot s; create statistics on n, s from spots; analyze spots',
     'alter table base alter m set storage external',
     'alter table base alter m set statistics -5',
     'alter table v force row level security',

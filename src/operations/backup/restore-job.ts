@@ -182,7 +182,7 @@ function* define(session: DdlContext, { record }: Job, source: RestoreSource, ba
   const schemaName = to.schema ?? from.schema ?? 'public'
   const schema = catalog.schemaNamed(schemaName)?.oid
   if (schema === undefined) throw new DbError('invalid_schema_name', `schema "${schemaName}" does not exist`)
-  const objects = tableObjects(backup, table, { catalog, schema, name: to.name })
+  const objects = tableObjects(backup, table, { catalog, types: session.types, schema, name: to.name })
   for (const { descriptor: d } of objects)
     if ('schema' in d && (catalog.relationNamed(schema, d.name) ?? catalog.typeNamed(schema, d.name)))
       throw new DbError('duplicate_table', `relation "${d.name}" already exists`, { hint: 'Choose another name.' })

@@ -1,5 +1,4 @@
 /** Selects the descriptors of one database or table from a backup's catalog, and adapts them to the running cluster. */
-import { DbError } from '../../base/index.ts'
 import { usesOf } from '../../sql/bind/dependencies.ts'
 import type { Catalog, Change } from '../../sql/catalog/catalog.ts'
 import type { Descriptor, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -7,6 +6,8 @@ import { formatAcl, parseAcl } from '../../sql/catalog/privileges.ts'
 import { objectsOf } from '../../sql/ddl/database/copy-database.ts'
 import { tableRestorers } from '../../sql/methods/table-restorer.ts'
 import { firstUserOid } from '../../sql/types/oids.ts'
+import type { TypeContext } from '../../sql/types/type.ts'
+import { requireDependencies, withPresentConstants } from './restored-dependencies.ts'
 
 export type RestoredObject = Change & { readonly descriptor: Descriptor }
 
@@ -33,7 +34,7 @@ export function databaseObjects(backup: Catalog): RestoredObject[] {
 export function tableObjects(
   backup: Catalog,
   table: RelationDescriptor,
-  target: { readonly catalog: Catalog; readonly schema: number; readonly name: string },
+  target: { readonly catalog: Catalog; readonly types: TypeContext; readonly schema: number; readonly name: string },
 ): RestoredObject[] {
   const withParts = (r: RelationDescriptor): RelationDescriptor[] => [
     r,
@@ -68,7 +69,7 @@ export function tableObjects(
         })),
     }
     requireDependencies(backup, target.catalog, relation, oids)
-    return relation
+    return withPresentConstants(backup, target.types, relation, oids)
   }
   return [...objectsOf(backup, new Set())]
     .filter(({ oid }) => oids.has(oid))
@@ -95,41 +96,6 @@ function restoredView(backup: Catalog, now: Catalog, view: RelationDescriptor): 
     view: undefined,
     unpopulated: undefined,
     options: options?.length ? options : undefined,
-  }
-}
-
-/** Rows and bound expressions name other objects by OID, so those must still be the same objects. */
-function requireDependencies(backup: Catalog, now: Catalog, relation: RelationDescriptor, own: ReadonlySet<unknown>) {
-  const { relations, functions, types, searchObjects, collations, operators } = usesOf(relation, undefined)
-  const find = (catalog: Catalog, oid: number) =>
-    catalog.relation(oid) ??
-    catalog.type(oid) ??
-    catalog.function(oid) ??
-    catalog.operator(oid) ??
-    catalog.collation(oid) ??
-    catalog.searchConfiguration(oid) ??
-    catalog.searchDictionary(oid)
-  const layoutOf = (catalog: Catalog, oid: number) =>
-    catalog.relation(catalog.type(oid)?.relation ?? 0)?.layouts ?? [
-      catalog.collation(oid)?.locale,
-      catalog.collation(oid)?.nondeterministic,
-    ]
-  for (const oid of [
-    ...relations.keys(),
-    ...functions,
-    ...operators,
-    ...searchObjects,
-    ...types,
-    ...collations,
-    ...(relation.partitioning?.collations ?? []),
-    relation.ofType ?? 0,
-  ]) {
-    const then = oid < firstUserOid || own.has(oid) ? undefined : find(backup, oid)
-    if (then === undefined) continue
-    if (find(now, oid)?.name === then.name && String(layoutOf(now, oid)) === String(layoutOf(backup, oid))) continue
-    throw new DbError('undefined_object', `the table needs ${then.kind} "${then.name}", which is gone or has changed`, {
-      hint: 'Restore the whole database under a new name.',
-    })
   }
 }
 

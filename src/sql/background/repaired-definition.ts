@@ -1,6 +1,7 @@
 /** Converts a descriptor of catalog format 5 or earlier to identities, and finds the faults that remain. Idempotent. */
 
 import { DbError } from '../../base/index.ts'
+import { inputSuspends } from '../bind/domain-calls.ts'
 import { dependenciesOf } from '../bind/object-dependencies.ts'
 import { sameExpr } from '../bind/scope.ts'
 import { conflictTarget } from '../bind/stored-statement.ts'
@@ -45,7 +46,8 @@ export function repairDefinition(
       .type(oid)
       .format(types.type(oid).parse(text, -1, { ...plain, names: { ...plain.names, lookup } }), plain)
   }
-  let descriptor = mapConstants(catalog, stored, (oid, text) => attempt(() => constant(oid, text)) ?? text)
+  const typed = mapTree(stored, (node) => withTypedLiteral(session, node as Expr))
+  let descriptor = mapConstants(catalog, typed, (oid, text) => attempt(() => constant(oid, text)) ?? text)
   descriptor = mapTree(descriptor, (node) => {
     const e = node as Expr
     if (e.kind === 'func' || e.kind === 'srf') return withOmittedArguments(catalog, e)
@@ -101,6 +103,14 @@ function resolveName({ catalog, types }: Planning, user: Descriptor, kind: RegKi
     'undefined_object',
     `its ${kind} constant "${name}" names ${oid === undefined ? 'no object' : 'several objects'}`,
   )
+}
+
+/** Earlier releases stored a row or array literal as text if one of its domains called a function. A time in it would change its meaning. */
+function withTypedLiteral(session: () => Planning, e: Expr): Expr {
+  if (e.kind !== 'viatext' || e.arg.kind !== 'const' || e.type < firstUserOid) return e
+  const context = contextOf(session())
+  const hasTime = hasPart(context.types.types, e.type, ({ category }) => 'DT'.includes(category))
+  return inputSuspends(context, e.type) && !hasTime ? { ...e.arg, type: e.type, typmod: -1 } : e
 }
 
 /** Earlier releases copied defaults into the call, so an argument that equals the default counts as omitted. */

@@ -167,8 +167,8 @@ export function tryCoerce(
 ): Expr | undefined {
   const form = cast === 'explicit' ? 'cast' : 'implicit'
   const to = typeOf(context, target)
-  // Parameters and literals are read where nothing can wait: such checks are left to the statement.
-  const checkedLater = expr.type === oid.unknownOid && inputSuspends(context, target)
+  // Parameters are read where nothing can wait, so the statement makes such checks.
+  const checkedLater = expr.kind !== 'const' && expr.type === oid.unknownOid && inputSuspends(context, target)
   if (expr.kind === 'param' && expr.type === oid.unknownOid && !checkedLater) {
     const settled = context.parameters.oids[expr.number - 1]
     if (settled === oid.unknownOid) {

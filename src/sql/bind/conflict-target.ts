@@ -1,7 +1,7 @@
 /** Which unique indexes the target of an ON CONFLICT clause stands for. */
 
 import { DbError } from '../../base/index.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import type { Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
 import { leniency } from '../parse/lenient-syntax.ts'
 import type { Conflict, Expr } from '../query.ts'
 import type { BindContext } from './context.ts'
@@ -37,6 +37,16 @@ export function matchingIndexes(
   return out
 }
 
+/** Returns the index of the constraint in ON CONFLICT ON CONSTRAINT. Throws if it cannot arbitrate. */
+export function namedArbiter({ index, type, deferrable }: Constraint, updates: boolean): number {
+  if (index === undefined || type === 'f')
+    throw new DbError('wrong_object_type', 'constraint in ON CONFLICT clause has no associated index')
+  if (type === 'x' && updates)
+    throw new DbError('wrong_object_type', 'ON CONFLICT DO UPDATE not supported with exclusion constraints')
+  if (deferrable && type !== 'p') throw deferrableArbiter()
+  return index
+}
+
 /** @param arbiters undefined for all of the table's keys */
 export function warnOfDeferrableArbiter(
   context: BindContext,
@@ -47,7 +57,7 @@ export function warnOfDeferrableArbiter(
     context.notice(leniency('ON CONFLICT beside a deferrable key'), 'WARNING')
 }
 
-export function deferrableArbiter(): DbError {
+function deferrableArbiter(): DbError {
   const message = 'ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters'
   return new DbError('object_not_in_prerequisite_state', message)
 }

@@ -98,6 +98,8 @@ export interface BindContext {
   readonly reads?: ((types: TypeContext) => ReadNotes) | undefined
   /** A rule or a function body will store the statement, and stored-statement.ts completes it. */
   readonly isStored?: boolean
+  /** CREATE FUNCTION is checking a stored body. The index of an upsert may be created later. */
+  readonly skipsArbiters?: boolean
   /** For comparisons that the system derives, such as those of an index: users' operators must not replace them. */
   readonly ignoresUserOperators?: boolean
   readonly names: NameScope

@@ -75,7 +75,7 @@ export function usesOf(tree: unknown, self: number | undefined, reach: 'all' | '
     if (isQueryTree(node)) addQuery(uses, node)
     const e = node as Expr
     if (e.kind === 'var') addColumn(uses, e, levels[e.up], self)
-    if (e.kind === 'const' && e.isDefault) return
+    if (e.kind === 'const' && (e.isDefault || (e.form && reach === 'written'))) return
     addObjects(uses, e)
     const isNamed = reach === 'all' || kindsWithOwnType.has(e.kind) || e.kind === undefined
     if (isNamed && typeof e.type === 'number' && !isCoreOid(e.type)) uses.types.add(e.type)

@@ -24,7 +24,7 @@ import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.t
 import * as oid from '../types/oids.ts'
 import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
 import { tryCoerce } from './coerce.ts'
-import { columnExpr, deferrableArbiter, matchingIndexes, warnOfDeferrableArbiter } from './conflict-target.ts'
+import { columnExpr, matchingIndexes, namedArbiter, warnOfDeferrableArbiter } from './conflict-target.ts'
 import { type BindContext, errorAt, placeOf, requireSupported } from './context.ts'
 import { currentOf } from './current-of.ts'
 import { bounded, isBounded } from './effort.ts'
@@ -272,7 +272,8 @@ export function bindInsert(context: BindContext, parent: QueryScope | undefined,
   }
   showTarget(scope, into)
   const conflict = stmt.onConflictClause ? bindConflict(scope, into, stmt.onConflictClause) : undefined
-  if (conflict) warnOfDeferrableArbiter(context, relation, stmt.onConflictClause!.infer && conflict.indexes)
+  if (conflict && !context.isStored)
+    warnOfDeferrableArbiter(context, relation, stmt.onConflictClause!.infer && conflict.indexes)
   const modify: Modify = {
     target: 0,
     relation: relation.oid,
@@ -529,12 +530,9 @@ function bindArbiter(
     const constraint = relation.constraints.find((c) => c.name === infer.conname)
     if (constraint === undefined)
       throw new DbError('undefined_object', `constraint "${infer.conname}" for table "${relation.name}" does not exist`)
-    if (constraint.index === undefined || constraint.type === 'f')
-      throw new DbError('wrong_object_type', 'constraint in ON CONFLICT clause has no associated index')
-    if (constraint.type === 'x' && action === 'ONCONFLICT_UPDATE')
-      throw new DbError('wrong_object_type', 'ON CONFLICT DO UPDATE not supported with exclusion constraints')
-    if (constraint.deferrable && constraint.type !== 'p') throw deferrableArbiter()
-    return { indexes: [constraint.index], constraint: context.isStored ? constraint.oid : undefined }
+    return context.isStored
+      ? { indexes: [], constraint: constraint.oid }
+      : { indexes: [namedArbiter(constraint, action === 'ONCONFLICT_UPDATE')] }
   }
   const wanted = (infer.indexElems ?? []).map((n: any) => {
     const elem = n.IndexElem

@@ -9,7 +9,7 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { isQueryTree, mapEntryVars, mapTree } from '../catalog/tree.ts'
 import type { Conflict, Entry, Expr, MergeClause, Modify, Query } from '../query.ts'
 import { withField } from './assign-part.ts'
-import { columnExpr, matchingIndexes, warnOfDeferrableArbiter } from './conflict-target.ts'
+import { columnExpr, matchingIndexes, namedArbiter, warnOfDeferrableArbiter } from './conflict-target.ts'
 import type { BindContext } from './context.ts'
 import { relationColumns, relationEntry } from './from.ts'
 import { openForMerge } from './merge.ts'
@@ -100,9 +100,15 @@ function completeWrite(context: BindContext, stored: Query): Query {
 function arbitersOf(
   context: BindContext,
   table: RelationDescriptor,
-  { inferred, indexes }: Conflict,
+  { inferred, constraint, indexes, action }: Conflict,
 ): readonly number[] {
-  const arbiters = inferred ? matchingIndexes(context, table, inferred) : indexes
+  if (context.skipsArbiters) return indexes
+  const named = table.constraints.find(({ oid }) => oid === constraint)
+  const arbiters = named
+    ? [namedArbiter(named, action === 'update')]
+    : inferred
+      ? matchingIndexes(context, table, inferred)
+      : indexes
   warnOfDeferrableArbiter(context, table, arbiters.length > 0 ? arbiters : undefined)
   return arbiters
 }

@@ -4,7 +4,7 @@
  * (docs/decisions/stored-definitions.md).
  */
 
-import type { Entry, EntryColumn, Expr, Func, Query, RowExpr, SetReturning } from '../query.ts'
+import type { Const, Entry, EntryColumn, Expr, Func, Query, RowExpr, SetReturning } from '../query.ts'
 import { firstUserOid } from '../types/oids.ts'
 import type { Catalog } from './catalog.ts'
 import { defaultCollation } from './collations.ts'
@@ -16,7 +16,7 @@ import { isQueryTree, mapEntryVars, mapTree } from './tree.ts'
 export const definitionKinds = ['relation', 'type', 'function', 'trigger', 'publication'] as const
 
 const sameData = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b)
-export const nullOf = (type: number): Expr => ({ kind: 'const', text: undefined, type, typmod: -1 })
+export const nullOf = (type: number): Const => ({ kind: 'const', text: undefined, type, typmod: -1 })
 
 export function entryColumn({ name, type, typmod, collation, dropped, position }: Column): EntryColumn {
   return {
@@ -72,7 +72,7 @@ function withFields(catalog: Catalog, row: RowExpr): RowExpr {
   const fields = fieldsOfType(catalog, row.type)
   const names = fields?.map(({ name }) => name)
   if (fields === undefined || sameData(names, row.names)) return row
-  return { ...row, names, items: fields.map(({ type }, i) => row.items[i] ?? nullOf(type)) }
+  return { ...row, names, items: fields.map(({ type }, i) => row.items[i] ?? { ...nullOf(type), form: 'implicit' }) }
 }
 
 function withDefaults(catalog: Catalog, call: Func | SetReturning, expanding: readonly number[]): Expr {

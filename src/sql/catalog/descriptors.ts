@@ -352,8 +352,10 @@ export interface RelationDescriptor extends Named {
   readonly indexes: readonly number[]
   /** Absent where there are none. */
   readonly triggers?: readonly number[]
-  /** ALTER TABLE … DISABLE TRIGGER ALL: neither the table's foreign keys are looked after nor those to it. */
+  /** ALTER TABLE … DISABLE TRIGGER ALL: writes to the table skip foreign keys from it and to it. */
   readonly foreignKeysDisabled?: boolean
+  /** The OIDs of those constraints. Earlier releases listed none, which means all. */
+  readonly disabledKeys?: readonly number[]
   /** Its rows are those of its partitions: it has none itself. */
   readonly partitioning?: Partitioning
   /** Of a partition: it has the parent's columns, by the same numbers. */

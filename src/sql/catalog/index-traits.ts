@@ -37,3 +37,11 @@ export const indexTraits = new IndexMethods<IndexTraits>()
 export function declaredType(catalog: Catalog, { type, index }: Constraint): Constraint['type'] {
   return (type === 'x' && catalog.relation(index!)?.index?.withoutOverlaps) || type
 }
+
+/** Whether a key is declared DEFERRABLE, but its index admits no equal entries (ddl/table/deferrable-keys.ts). */
+export function isImmediateKey(catalog: Catalog, { type, deferrable, index }: Constraint): boolean {
+  return deferrable && type !== 'f' && catalog.relation(index ?? 0)?.index?.unique === true
+}
+
+export const immediateKeyHint =
+  'This DEFERRABLE key is not deferred. If an earlier release created it, drop it and add it again. COMPAT.md lists the other causes.'

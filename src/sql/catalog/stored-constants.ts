@@ -32,6 +32,9 @@ export function hasPart(types: TypeLookup, oid: number, test: (type: Type) => bo
   return inner !== 0 && hasPart(types, inner, test)
 }
 
+/** `Type.hashable` does not look into a row's fields. */
+export const hasKeys = (types: TypeLookup, oid: number): boolean => !hasPart(types, oid, (part) => !part.hashable)
+
 export const isObjectName = (type: Type): boolean => type instanceof RegType
 const dependsOnSession = (type: Type): boolean => isObjectName(type) || 'DTCE'.includes(type.category)
 

@@ -8,6 +8,7 @@ import type {
   RelationDescriptor,
   StatisticsDescriptor,
 } from '../catalog/descriptors.ts'
+import { hasKeys } from '../catalog/stored-constants.ts'
 import { supports } from '../catalog/table-traits.ts'
 import { gatherValues } from '../execute/batch/column-vectors.ts'
 import { rowSpan, type TableAccess } from '../execute/tables.ts'
@@ -120,7 +121,8 @@ function* sampledColumn(
 ): Generator<Step, SampledColumn, void> {
   const plain = plainContext(session.types)
   const text = (v: Value) => (v === null ? null : v instanceof WideValue ? undefined : type.format(v, plain))
-  const key = (v: Value) => (v === null || v instanceof WideValue ? v : type.hashable ? type.key(v) : text(v))
+  const isHashable = hasKeys(session.types.types, type.oid)
+  const key = (v: Value) => (v === null || v instanceof WideValue ? v : isHashable ? type.key(v) : text(v))
   const keys: unknown[] = []
   yield* inSlices(session, size, (row) => keys.push(key(valueAt(row))))
   return { keys, text: (row) => text(valueAt(row)) }

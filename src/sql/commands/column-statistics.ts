@@ -2,6 +2,7 @@
 
 import { knobs, type Step, YIELD } from '../../base/index.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
+import { hasKeys, hasPart } from '../catalog/stored-constants.ts'
 import { KeySort } from '../execute/operators/incremental-sort.ts'
 import type { CatalogAccess, Waiting } from '../session/contexts.ts'
 import { abbreviatesIntegers, abbreviatorOf } from '../types/abbreviation.ts'
@@ -52,7 +53,7 @@ function* sorted(session: Waiting, sort: KeySort): Steps<Int32Array> {
 
 interface Grouping {
   add(row: number, value: Value): void
-  finish(session: Waiting): Steps<Groups>
+  finish(session: Waiting, isOrdered: boolean): Steps<Groups>
 }
 
 /** Sorts abbreviations, and decodes only the values that tie. So no value stays on the heap. */
@@ -95,10 +96,10 @@ function groupingByHash(sampled: number, type: Type): Grouping {
       if (group === undefined) groups.set(key, (group = values.push(value) - 1))
       counts[group]++
     },
-    *finish(session) {
+    *finish(session, isOrdered) {
       groups.clear()
       const size = values.length
-      if (!type.ordered) return { size, counts, value: (group) => values[group] }
+      if (!isOrdered) return { size, counts, value: (group) => values[group] }
       const abbreviate = abbreviatorOf(type) ?? (() => 0)
       const compare = (a: number, b: number): number => type.compare(values[a], values[b])
       const order = yield* sorted(session, new KeySort(size, (i) => abbreviate(values[i]), compare))
@@ -148,7 +149,7 @@ export function* columnStatistics(
 ): Steps<ColumnStatistics> {
   const plain = plainContext(session.types)
   const text = (v: Value): string => type.format(v, plain)
-  const grouping = type.hashable ? groupingOf(valueAt, sampled, type) : undefined
+  const grouping = hasKeys(session.types.types, type.oid) ? groupingOf(valueAt, sampled, type) : undefined
   let [n, narrow, widths] = [0, 0, 0]
   yield* inSlices(session, sampled, (row) => {
     const value = valueAt(row)
@@ -169,7 +170,9 @@ export function* columnStatistics(
       histogram: [],
       correlation: 0,
     }
-  const groups = yield* grouping.finish(session)
+  // Rows can be compared only up to their first field without an order.
+  const isOrdered = !hasPart(session.types.types, type.oid, (part) => !part.ordered)
+  const groups = yield* grouping.finish(session, isOrdered)
   const { counts } = groups
   const d = groups.size + n - narrow
   let once = n - narrow
@@ -189,7 +192,7 @@ export function* columnStatistics(
     distinct,
     commonValues: common.map((group) => text(groups.value(group))),
     commonFrequencies: common.map((group) => counts[group] / sampled),
-    histogram: type.ordered ? bucketBounds(groups, common).map(text) : [],
+    histogram: isOrdered ? bucketBounds(groups, common).map(text) : [],
     correlation: 0,
   }
 }

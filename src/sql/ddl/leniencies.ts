@@ -3,7 +3,8 @@ import type { AlterTableCmd, Node, RangeVar } from '@pgsql/types'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { creationSchemaName, findRelation, isForeignTemporary } from '../catalog/names.ts'
-import { withParts } from '../catalog/partitions.ts'
+import { triggersFor, withParts } from '../catalog/partitions.ts'
+import { hasPart } from '../catalog/stored-constants.ts'
 import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import { leniency } from '../parse/lenient-syntax.ts'
 import { all, anyOf } from '../parse/syntax-restrictions.ts'
@@ -54,6 +55,11 @@ function ofAction(session: DdlContext, table: RelationDescriptor, { subtype, nam
   const kinds = actionsBeyondTables.find(([action]) => action.test(subtype!))?.[1] ?? ''
   if (!`r${kinds}`.includes(table.relkind)) return `this action on "${table.name}", which is not a table,`
   switch (subtype) {
+    case 'AT_AddConstraint': {
+      const [{ indexname, conname }] = all('Constraint', [def])
+      if (indexname && table.partitioning) return 'USING INDEX on a partitioned table'
+      return table.constraints.some((c) => c.name === conname && c.partOf !== undefined) && "repeating a parent's check"
+    }
     case 'AT_DropCluster':
       return table.partitioning && 'SET WITHOUT CLUSTER on a partitioned table'
     case 'AT_SetLogged':
@@ -99,6 +105,17 @@ function ofAction(session: DdlContext, table: RelationDescriptor, { subtype, nam
   }
 }
 
+function ignoresOnly(
+  { partitioning, constraints }: RelationDescriptor,
+  { subtype, name, def }: AlterTableCmd,
+): boolean {
+  if (partitioning === undefined) return false
+  const validates =
+    subtype === 'AT_ValidateConstraint' && constraints.some((c) => c.name === name && c.check && !c.validated)
+  if (validates || subtype === 'AT_DropExpression') return partitioning.parts.length > 0
+  return all('Constraint', [def])[0]?.pktable !== undefined
+}
+
 function hasPendingChecks({ deferred }: DdlContext, { constraints, triggers = [] }: RelationDescriptor): boolean {
   return [...constraints.flatMap((c) => (c.type === 'f' ? c.oid : [])), ...triggers].some((oid) =>
     deferred.isPending(oid),
@@ -138,8 +155,7 @@ function* beforeCommand(session: DdlContext, node: Node): Iterable<Finding> {
     yield hasPendingChecks(session, table) && `DDL on "${table.name}", which has pending trigger events,`
     for (const action of all('AlterTableCmd', alter?.cmds)) {
       yield ofAction(session, table, action)
-      if (!alter.relation!.inh && table.partitioning && all('Constraint', [action.def])[0]?.pktable)
-        yield 'ONLY with a foreign key, which covers the partitions too,'
+      if (!alter.relation!.inh) yield ignoresOnly(table, action) && 'ONLY with an action that covers the partitions too'
       if (alter.relation!.inh && recursingActions.test(action.subtype!))
         yield table.heirs?.some((oid) => isForeignTemporary(session.names, session.catalog.relationOf(oid))) &&
           "altering another session's temporary child table"
@@ -147,11 +163,21 @@ function* beforeCommand(session: DdlContext, node: Node): Iterable<Finding> {
   }
 }
 
+function repeatsTriggerName(catalog: Catalog, part: RelationDescriptor): boolean {
+  return triggersFor(catalog, part).some(({ name }, i, sorted) => sorted[i + 1]?.name === name)
+}
+
 function* ofRelation({ catalog, types }: DdlContext, before: Catalog, relation: RelationDescriptor): Iterable<Finding> {
   const old = before.relation(relation.oid)
   if (old === undefined && relation.index?.method === 'btree')
     for (const { name } of relation.columns.map((c) => types.types.type(c.type)))
       yield unorderedTypes.has(name) && `a B-tree index on type ${name}`
+  if (relation.partitionOf && repeatsTriggerName(catalog, relation))
+    yield !(old && repeatsTriggerName(before, old)) && "a partition's trigger with the name of an inherited one"
+  for (const { oid, columns } of relation.statisticsObjects ?? [])
+    if (!old?.statisticsObjects?.some((known) => known.oid === oid))
+      yield columns.some((n) => hasPart(types.types, relation.columns[n - 1].type, (part) => !part.ordered)) &&
+        'CREATE STATISTICS on rows without an order'
   const hasMoved = old !== undefined && old.persistence !== relation.persistence
   const keys = relation.constraints
     .filter((c) => c.foreign && (hasMoved || !old?.constraints.some(({ oid }) => oid === c.oid)))

@@ -228,7 +228,7 @@ function constant(d: Deparser, e: Const): string {
 function display(d: Deparser, e: Const): string {
   try {
     const type = d.context.types.types.type(e.type)
-    return type.format(type.parse(e.text!, e.typmod, d.context.types), d.context.types)
+    return type.format(type.parse(e.text!, e.typmod, { ...d.context.types, checkDomain: undefined }), d.context.types)
   } catch {
     return e.text!
   }

@@ -305,6 +305,9 @@ class QueryWriter {
     const { indexes, action, columns, values, where } = conflict
     const { catalog } = this.#context.names
     const target = conflictTarget(catalog, conflict)
+    const named = catalog
+      .relation(this.#query.modify!.relation)
+      ?.constraints.find(({ oid }) => oid === conflict.constraint)
     let out = ' ON CONFLICT'
     if (target !== undefined) {
       const d: Deparser = {
@@ -313,8 +316,8 @@ class QueryWriter {
       }
       const keys = target.keys.map((key) => (key.kind === 'var' ? deparse(d, key) : `(${deparse(d, key)})`))
       out += `(${keys.join(', ')})${target.where === undefined ? '' : ` WHERE ${deparse(d, target.where)}`}`
-    } else if (indexes.length > 0)
-      out += ` ON CONSTRAINT ${quoteIdentifier(catalog.relation(indexes[0])?.name ?? String(indexes[0]))}`
+    } else if (named !== undefined || indexes.length > 0)
+      out += ` ON CONSTRAINT ${quoteIdentifier((named ?? catalog.relation(indexes[0]))?.name ?? String(indexes[0]))}`
     if (action === 'nothing') return `${out} DO NOTHING`
     out += ` DO UPDATE SET ${this.#assignments(columns, values)}`
     return where === undefined ? out : `${out}${this.#line(` WHERE ${deparse(this.#d, where)}`, 1)}`
@@ -411,7 +414,8 @@ class QueryWriter {
     const alias = quoteIdentifier(unique)
     const table = entry.kind === 'relation' ? this.#context.names.catalog.relation(entry.relation) : undefined
     const live = liveNumbers(entry.columns).filter((n) => !entry.columns[n - 1].hidden)
-    const columns = `(${live.map((n) => quoteIdentifier(this.#columnName(entry, n))).join(', ')})`
+    const columns =
+      live.length === 0 ? '' : `(${live.map((n) => quoteIdentifier(this.#columnName(entry, n))).join(', ')})`
     const apart = new Set(live.map((n) => entry.columns[n - 1].name)).size === live.length
     const aliases = entry.columnAliases === undefined && apart ? '' : columns
     switch (entry.kind) {

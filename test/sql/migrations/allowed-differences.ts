@@ -14,12 +14,20 @@ export const hasWarned = ({ warnings, error }: Outcome): boolean =>
   error?.code !== 'XX000' && warnings?.some((text) => text.includes('PostgreSQL rejects')) === true
 
 /** 2. PostgreSQL 15 cannot run a valid statement. Version 18 runs the first two. */
-export const isPostgresLimit = (theirs: Outcome): boolean =>
+export const isPostgresLimit = (theirs: Outcome, step: string): boolean =>
+  seeksKeyInChild(theirs, step) ||
   hasMessage(
     theirs,
     /^cannot (recursively add identity column|add NOT VALID foreign key on partitioned)/,
     /^could not (determine which collation|identify a comparison function)/,
   )
+
+/** PostgreSQL takes a detached partition's key for inheritable, and fails to drop it from a child, which never had it. */
+function seeksKeyInChild({ error }: Outcome, step: string): boolean {
+  const [, key, child] = /^constraint "(\w+)" of relation "(\w+)" does not exist$/.exec(error?.message ?? '') ?? []
+  const table = new RegExp(`(\\w+) drop constraint ${key}\\b`).exec(step)?.[1]
+  return table !== undefined && table !== child
+}
 
 /** 3. LatticeDB refuses a statement. The step is rolled back on PostgreSQL, and must have changed nothing. */
 export const isRefusal = (ours: Outcome): boolean =>

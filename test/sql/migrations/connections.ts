@@ -117,13 +117,16 @@ export class Connections {
     const pipeline = `${postgresBin}/pg_dump ${source.#url('postgres')} | ${postgresBin}/psql -Xqb ${this.#url('postgres')}`
     try {
       const { stderr } = await promisify(execFile)('bash', ['-o', 'pipefail', '-c', pipeline])
-      return stderr
+      const errors = stderr
         .split(/^ERROR: +/m)
         .slice(1)
         .map((report) => ({
           message: report.split('\n')[0],
           statement: /^STATEMENT: +([A-Z ]*[\w.]*)/m.exec(report)?.[1] ?? report,
         }))
+      // After a failed COPY, psql sends its rows as SQL, in an order that differs between the servers.
+      const copy = errors.findIndex(({ statement }) => statement.startsWith('COPY '))
+      return errors.filter(({ statement }, i) => copy < 0 || i <= copy || /^[A-Z]{3,} /.test(statement))
     } catch (error) {
       return [{ message: (error as { stderr: string }).stderr, statement: 'pg_dump' }]
     }

@@ -226,7 +226,7 @@ export class Histories implements AsyncDisposable {
   }
 
   async #compareFailure(role: Role, step: string, theirs: Outcome): Promise<'skipped' | 'warned' | 'failed'> {
-    const isSkipped = failsEarlier(theirs) || isPostgresLimit(theirs)
+    const isSkipped = failsEarlier(theirs) || isPostgresLimit(theirs, step)
     const mayPass = isSkipped || mayOnlyWarn(theirs)
     const ours = await this.#ours.run(role, mayPass ? `begin; ${inTransaction(step)}` : step)
     if (mayPass) await this.#ours.run(role, 'rollback')

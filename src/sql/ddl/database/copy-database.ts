@@ -26,7 +26,7 @@ import { plainOidCheck, type RowTranslator, rowTranslator } from './copied-refer
 const naming = new Set(
   (
     'oid schema type relation rowType ofType array base element table index indexes partOf constraint triggers parts parent parents heirs ' +
-    'trigger operator operators leftType rightType sourceType targetType ' +
+    'trigger from disabledKeys operator operators leftType rightType sourceType targetType ' +
     'members dictionaries collation collations ownedTable identitySequence sequence func funcs procedure result step state final view subtype multirange range'
   ).split(' '),
 )

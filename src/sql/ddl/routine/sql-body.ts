@@ -75,12 +75,8 @@ function bindStatement(session: DdlContext, context: BindContext, node: Node): Q
   }
   const query =
     kind === 'SelectStmt' ? bindSelectNode(context, undefined, node, true) : bindModifyNode(context, undefined, node)
-  try {
-    if (session.settings.on('check_function_bodies')) bodyStatement({ ...context, isStored: false }, query)
-  } catch (error) {
-    // The index of an upsert may be created later.
-    if (!(error instanceof DbError) || error.code !== 'invalid_column_reference') throw error
-  }
+  if (session.settings.on('check_function_bodies'))
+    bodyStatement({ ...context, isStored: false, skipsArbiters: true }, query)
   return stripped(session, query)
 }
 

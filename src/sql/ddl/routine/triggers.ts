@@ -7,7 +7,7 @@
  * Not here: running them (execute/constraints/triggers.ts).
  */
 
-import { DbError, type Step } from '../../../base/index.ts'
+import { DbError, type Step, since } from '../../../base/index.ts'
 import { accessExclusive, shareRowExclusive } from '../../../transaction/index.ts'
 import { candidatesNamed } from '../../bind/calls.ts'
 import { coerceBoolean } from '../../bind/coerce.ts'
@@ -16,13 +16,14 @@ import { bindExpr } from '../../bind/expression.ts'
 import { lookUpRelation, relationEntry } from '../../bind/from.ts'
 import { forEachChild, QueryScope } from '../../bind/scope.ts'
 import { nameParts } from '../../bind/type-name.ts'
-import type { RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
+import type { Constraint, RelationDescriptor, TriggerDescriptor } from '../../catalog/descriptors.ts'
 import { findRelation } from '../../catalog/names.ts'
 import { parentTriggers, triggersFor, withParts } from '../../catalog/partitions.ts'
 import { requireCapability } from '../../catalog/table-traits.ts'
-import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
+import { referencesToRows, skipsForeignKey } from '../../execute/constraints/foreign-keys.ts'
 import { systemTriggers } from '../../execute/constraints/system-triggers.ts'
 import type { TriggerEvent } from '../../execute/constraints/triggers.ts'
+import { leniency } from '../../parse/lenient-syntax.ts'
 import type { Node } from '../../parse/parser.ts'
 import { requireExecute } from '../../plan/query-privileges.ts'
 import type { Expr, Var } from '../../query.ts'
@@ -75,6 +76,7 @@ function* create(session: DdlContext, node: any, text: string): Command {
     throw new DbError('duplicate_object', `trigger "${name}" for relation "${table.name}" already exists`)
   if (before?.deferral !== undefined)
     throw new DbError('duplicate_object', `trigger "${name}" for relation "${table.name}" is a constraint trigger`)
+  if (node.replace) clearNamesakes(session, table, name, perRow, before)
   const trigger: TriggerDescriptor = {
     kind: 'trigger',
     oid: before?.oid ?? session.newOid(),
@@ -100,6 +102,29 @@ function* create(session: DdlContext, node: any, text: string): Command {
   }
   setTrigger(session, table.oid, trigger.oid, trigger)
   return { tag: 'CREATE TRIGGER' }
+}
+
+/** OR REPLACE also replaces the partitions' triggers of that name, and enables them. It cannot replace an inherited one. */
+function clearNamesakes(
+  session: DdlContext,
+  table: RelationDescriptor,
+  name: string,
+  perRow: boolean,
+  before: TriggerDescriptor | undefined,
+): void {
+  if (before === undefined && parentTriggers(session.catalog, table).some((t) => t.name === name))
+    throw new DbError(
+      'duplicate_object',
+      `trigger "${name}" for relation "${table.name}" is an internal or a child trigger`,
+    )
+  for (const part of perRow ? withParts(session.catalog, table.oid).slice(1) : []) {
+    const states = part.partitionOf!.triggerStates?.filter(({ trigger }) => trigger !== before?.oid)
+    saved(session, {
+      ...part,
+      partitionOf: { ...part.partitionOf!, triggerStates: states?.length ? states : undefined },
+    })
+    for (const own of session.catalog.triggersOf(part.oid)) if (own.name === name) removeTrigger(session, own)
+  }
 }
 
 /** Writes a trigger, or removes it, and its place in the table's list. */
@@ -231,6 +256,8 @@ function bindWhen(
         "BEFORE trigger's WHEN condition cannot reference NEW generated columns",
         'A whole-row reference is used and the table contains generated columns.',
       )
+    if (v.column === 0 && table.columns.some((c) => c.generated))
+      session.notice(leniency("a BEFORE trigger's WHEN on a whole row with generated columns"), 'WARNING')
     if (v.column > 0 && table.columns[v.column - 1].generated !== undefined)
       return invalid(
         "BEFORE trigger's WHEN condition cannot reference NEW generated columns",
@@ -299,7 +326,7 @@ export function triggerOf(session: DdlContext, parts: readonly string[]): Trigge
 /** Whoever turns foreign keys off could leave rows that refer to nothing. */
 function refuseSystemTriggers(session: DdlContext, table: RelationDescriptor): void {
   const own = table.constraints.find((c) => c.type === 'f')
-  const other = referencesTo(session.catalog, table.oid)[0]?.constraint
+  const other = referencesToRows(session.catalog, table)[0]?.constraint
   const name = own === undefined ? other && `a_${other.oid}` : `c_${own.oid}`
   if (name !== undefined)
     throw new DbError('insufficient_privilege', `permission denied: "RI_ConstraintTrigger_${name}" is a system trigger`)
@@ -329,8 +356,30 @@ export function* enableTriggers(
     if (recurses || part.oid === table.oid) for (const t of changed) wanted.set(t.oid, enabled)
     saveTriggerStates(session, part, wanted)
   }
-  const foreignKeysDisabled = which === 'All' ? enabled === 'D' || undefined : table.foreignKeysDisabled
-  saved(session, { ...session.catalog.relationOf(table.oid), foreignKeysDisabled })
+  if (which === 'All') switchForeignKeys(session, table, enabled === 'D', recurses)
+  else saved(session, { ...session.catalog.relationOf(table.oid) })
+}
+
+/** Switches the foreign keys from and to a table, and their parts in its partitions. A key that is added later is enabled. */
+function switchForeignKeys(session: DdlContext, table: RelationDescriptor, disables: boolean, recurses: boolean): void {
+  const { catalog } = session
+  const keysOf = (t: RelationDescriptor): Constraint[] => [
+    ...t.constraints.filter((c) => c.foreign),
+    ...referencesToRows(catalog, t).map(({ constraint }) => constraint),
+  ]
+  const switched = new Set<number | undefined>(keysOf(table).map(({ oid }) => oid))
+  const listsKeys = session.database.store.versionGate.allows(since.latestDefinitions)
+  for (const part of recurses ? withParts(catalog, table.oid) : [catalog.relationOf(table.oid)]) {
+    for (const c of part.constraints) if (switched.has(c.partOf)) switched.add(c.oid)
+    const disabled = keysOf(part)
+      .map(({ oid }) => oid)
+      .filter((oid) => (switched.has(oid) ? disables : skipsForeignKey(part, oid)))
+    saved(session, {
+      ...part,
+      foreignKeysDisabled: disabled.length > 0 || undefined,
+      disabledKeys: listsKeys && disabled.length > 0 ? disabled : undefined,
+    })
+  }
 }
 
 /** Records where a partition's inherited triggers differ from its parent's, which must be saved first. */

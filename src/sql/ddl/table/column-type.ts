@@ -163,7 +163,7 @@ function targetOf(
 
 /** Without what made it fit the old type: a serial that becomes a bigint must not go through an integer. */
 function asWritten(e: Expr): Expr {
-  if (!('form' in e) || e.form !== 'implicit') return e
+  if (e.kind === 'const' || !('form' in e) || e.form !== 'implicit') return e
   return asWritten(e.kind === 'func' ? e.args[0] : e.arg)
 }
 

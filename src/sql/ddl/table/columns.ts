@@ -4,6 +4,7 @@ import { DbError, since } from '../../../base/index.ts'
 import { coerce, tryCoerce } from '../../bind/coerce.ts'
 import { declaredCollation } from '../../bind/collation.ts'
 import { type BindContext, errorAt } from '../../bind/context.ts'
+import { literalContext } from '../../bind/domain-calls.ts'
 import { bindExpr } from '../../bind/expression.ts'
 import { columnsOf, forEachChild, QueryScope, systemColumn } from '../../bind/scope.ts'
 import { formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
@@ -160,7 +161,7 @@ function asColumnType(context: BindContext, raw: Expr, column: Column): Expr {
 }
 
 function validate(session: DdlContext, e: Expr & { kind: 'const' }): void {
-  session.types.types.type(e.type).parse(e.text!, e.typmod, session.types)
+  session.types.types.type(e.type).parse(e.text!, e.typmod, literalContext(contextOf(session), e.type))
 }
 
 /** Whether every node reads the marks of omitted arguments, and completes stored writes. */

@@ -36,11 +36,9 @@ export function* makeImmediate(
   warnImmediate(session, index.name, reason)
   for (const table of withParts(session.catalog, index.index!.table)) {
     yield* lockRelation(session, table.oid)
-    yield* rebuildKey(
-      session,
-      table.oid === index.index!.table ? index.oid : indexOfPart(session.catalog, table, index.oid),
-      false,
-    )
+    const oid = table.oid === index.index!.table ? index.oid : indexOfPart(session.catalog, table, index.oid)
+    // A partition's own key may be immediate already.
+    if (session.catalog.relationOf(oid).index!.deferrable) yield* rebuildKey(session, oid, false)
   }
 }
 

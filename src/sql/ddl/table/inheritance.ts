@@ -15,6 +15,7 @@ import { formatType } from '../../bind/type-name.ts'
 import { collationName, defaultCollation, sameOrder } from '../../catalog/collations.ts'
 import { liveColumns } from '../../catalog/column-order.ts'
 import type { Column, Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { declaredType } from '../../catalog/index-traits.ts'
 import {
   columnParents,
   constraintParents,
@@ -370,7 +371,8 @@ export function refuseInherited(session: DdlContext, table: RelationDescriptor, 
   const { catalog } = session
   const refused = (message: string) => new DbError('invalid_table_definition', message)
   const part = table.partitionOf
-  const inherits = (name: string) => part !== undefined || columnParents(catalog, table, name) > 0
+  const inherits = (name: string) =>
+    part === undefined ? columnParents(catalog, table, name) > 0 : liveColumn(table, name) !== undefined
   switch (cmd.subtype) {
     case 'AT_AddColumn':
       if (part !== undefined) throw new DbError('wrong_object_type', 'cannot add column to a partition')
@@ -426,10 +428,9 @@ export function* changeHeirs(
     case 'AT_AddIndexConstraint':
       if (newChecks(before, table).length > 0) must('constraint must be added to')
       yield* spreadChecks(session, before)
-      // The columns of a primary key are NOT NULL in all.
-      for (const c of table.columns)
-        if (c.notNull && !before.columns[c.number - 1].notNull)
-          yield* alterAll(session, before, { subtype: 'AT_SetNotNull', name: c.name }, steps)
+      if (only || cmd.def.Constraint.contype !== 'CONSTR_PRIMARY') return
+      for (const n of table.constraints.find((c) => declaredType(session.catalog, c) === 'p')!.columns)
+        yield* alterAll(session, before, { subtype: 'AT_SetNotNull', name: table.columns[n - 1].name }, steps)
       return
     case 'AT_DropColumn':
       if (liveColumn(before, cmd.name) !== undefined) yield* withdraw(session, before, cmd, only, steps)
@@ -450,7 +451,7 @@ export function* changeHeirs(
       return yield* alterAll(session, table, cmd, steps)
     }
     case 'AT_ValidateConstraint':
-      if (inheritableCheck(table, cmd.name) === undefined) return
+      if (inheritableCheck(before, cmd.name)?.validated !== false) return
       must('constraint must be validated on')
       return yield* alterAll(session, table, cmd, steps)
     case 'AT_DropExpression':
@@ -582,10 +583,13 @@ function* withdraw(
     if (only) {
       // Also where another parent still has it.
       const declared = <T>(x: T): T => (x === own ? { ...x, onlyInherited: undefined } : x)
-      saved(session, { ...heir, columns: heir.columns.map(declared), constraints: heir.constraints.map(declared) })
+      saved(
+        session,
+        withOwn(session, { ...heir, columns: heir.columns.map(declared), constraints: heir.constraints.map(declared) }),
+      )
     } else if (own.onlyInherited && parents === 0) {
       yield* steps.action(session, oid, cmd)
       yield* withdraw(session, heir, cmd, only, steps)
-    }
+    } else if (column) saved(session, withOwn(session, heir))
   }
 }

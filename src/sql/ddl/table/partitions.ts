@@ -18,12 +18,13 @@ import { columnsOf, exprKey, forEachChild, systemColumn } from '../../bind/scope
 import { formatType, nameParts } from '../../bind/type-name.ts'
 import { effectiveCollation, isIcu, isNondeterministic } from '../../catalog/collations.ts'
 import type { Column, Constraint, IndexInfo, Partitioning, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { inheritableCheck } from '../../catalog/inheritance.ts'
+import { inheritableCheck, liveColumn } from '../../catalog/inheritance.ts'
 import { ancestorsOf, leavesOf, withParts } from '../../catalog/partitions.ts'
 import { requireCapability, tableTraits } from '../../catalog/table-traits.ts'
 import { referencesTo, referencesToRows } from '../../execute/constraints/foreign-keys.ts'
 import { Execution } from '../../execute/execution.ts'
 import { PartitionRouter, partitionTest, readByKey, requireHash } from '../../execute/modify/partition-router.ts'
+import { leniency } from '../../parse/lenient-syntax.ts'
 import { keyCompiler } from '../../plan/paths/partition-key.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
@@ -49,6 +50,7 @@ import { refuseRowTransitions } from '../routine/triggers.ts'
 import { addAndCheck } from './alter-table.ts'
 import { bindDefault, bindGenerated, refuseNestedGeneration, stripped } from './columns.ts'
 import { ConstraintNames, keyLike, saved, type WrittenConstraint } from './constraints.ts'
+import { makeImmediate } from './deferrable-keys.ts'
 import { requireSameGeneration } from './generated-columns.ts'
 import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
@@ -308,7 +310,7 @@ function* requireRows(session: DdlContext, part: RelationDescriptor, message: st
 export function* attachPartition(session: DdlContext, parent: RelationDescriptor, command: any): Running {
   const part = yield* openRelation(session, command.name)
   requireRelationOwner(session, part)
-  if (parent.index !== undefined) return attachIndex(session, parent, part)
+  if (parent.index !== undefined) return yield* attachIndex(session, parent, part)
   requirePartitioned(parent)
   if (part.partitionOf !== undefined) throw wrong(`"${part.name}" is already a partition`)
   if (part.relkind !== 'r') throw wrong(`ALTER action ATTACH PARTITION cannot be performed on relation "${part.name}"`)
@@ -341,7 +343,11 @@ export function* attachPartition(session: DdlContext, parent: RelationDescriptor
   )
 }
 
-function attachIndex(session: DdlContext, parent: RelationDescriptor, { oid, name, index }: RelationDescriptor): void {
+function* attachIndex(
+  session: DdlContext,
+  parent: RelationDescriptor,
+  { oid, name, index }: RelationDescriptor,
+): Running {
   if (index === undefined) throw invalid(`"${name}" is not an index`)
   if (index.partOf === parent.oid) return
   const { catalog } = session
@@ -354,7 +360,7 @@ function attachIndex(session: DdlContext, parent: RelationDescriptor, { oid, nam
   if (table.partitionOf?.parent !== above.oid)
     throw refused(`Index "${name}" is not an index on any partition of table "${above.name}".`)
   if (shapeOf(index) !== shapeOf(parent.index!)) throw invalid(message, 'The index definitions do not match.')
-  markIndex(session, oid, parent.oid)
+  yield* markIndex(session, oid, parent.oid)
   const { constraint } = parent.index!
   if (constraint === undefined) return
   if (index.constraint === undefined)
@@ -470,16 +476,29 @@ function* align(
 ): Running {
   const part = session.catalog.relationOf(oid)
   for (const c of parent.constraints)
-    if (!before?.constraints.some((old) => old.oid === c.oid)) yield* alignConstraint(session, parent, c, oid)
+    if (!before?.constraints.some((old) => old.oid === c.oid))
+      yield* alignConstraint(session, parent, c, oid, before !== undefined)
   for (const index of parent.indexes)
     if (!before?.indexes.includes(index)) yield* alignIndex(session, session.catalog.relationOf(index), oid)
   yield* alignParts(session, part, mode)
 }
 
-function* alignConstraint(session: DdlContext, parent: RelationDescriptor, c: Constraint, oid: number): Running {
+/** @param isNew the constraint is new, not the partition. A unique one then also adopts the partition's primary key, as in PostgreSQL. */
+function* alignConstraint(
+  session: DdlContext,
+  parent: RelationDescriptor,
+  c: Constraint,
+  oid: number,
+  isNew = false,
+): Running {
   const part = session.catalog.relationOf(oid)
   if (part.constraints.some((own) => own.partOf === c.oid)) return
-  let alike = part.constraints.find((own) => own.partOf === undefined && sameConstraint(session, c, own))
+  if (c.type === 'p' && (yield* reclaimPrimaryKey(session, parent, c, part))) return
+  let alike = part.constraints.find(
+    (own) =>
+      own.partOf === undefined &&
+      sameConstraint(session, c, isNew && c.type === 'u' && own.type === 'p' ? { ...own, type: 'u' } : own),
+  )
   if (alike === undefined && (c.type === 'c' || c.type === 'f')) {
     const taken = part.constraints.some((own) => own.name === c.name)
     const words = [part.name, ...c.columns.map((n) => part.columns[n - 1].name)]
@@ -496,9 +515,48 @@ function* alignConstraint(session: DdlContext, parent: RelationDescriptor, c: Co
     const known = new Set(part.constraints.map((own) => own.oid))
     yield* addAndCheck(session, part, keyLike(session, parent, c))
     alike = session.catalog.relationOf(oid).constraints.find((own) => !known.has(own.oid))!
-  }
+  } else if (c.check && (alike.noInherit || (c.validated && !alike.validated)))
+    yield* strengthenCheck(session, part, alike, c.validated)
   markConstraint(session, oid, alike.oid, c.oid)
-  if (c.type !== 'c' && c.type !== 'f') markIndex(session, alike.index!, c.index!)
+  if (c.type !== 'c' && c.type !== 'f') yield* markIndex(session, alike.index!, c.index!)
+}
+
+/** If a unique key or index has adopted the partition's primary key, moves that to the parent's new one, and gives the former its own part. */
+function* reclaimPrimaryKey(
+  session: DdlContext,
+  parent: RelationDescriptor,
+  key: Constraint,
+  part: RelationDescriptor,
+): Running<boolean> {
+  const { catalog } = session
+  const own = part.constraints.find(({ type }) => type === 'p')
+  const index = own && catalog.relationOf(own.index!).index
+  if (
+    own === undefined ||
+    index?.partOf === undefined ||
+    shapeOf(index) !== shapeOf(catalog.relationOf(key.index!).index!)
+  )
+    return false
+  session.notice(leniency(`a primary key above "${own.name}", which is part of another index,`), 'WARNING')
+  markConstraint(session, part.oid, own.oid, key.oid)
+  yield* markIndex(session, own.index!, key.index!)
+  const former = parent.constraints.find(({ oid }) => oid === own.partOf)
+  if (former === undefined) yield* alignIndex(session, catalog.relationOf(index.partOf), part.oid)
+  else yield* alignConstraint(session, parent, former, part.oid)
+  return true
+}
+
+/** A partition's NOT VALID or NO INHERIT check can stand for its parent's only without that attribute. */
+function* strengthenCheck(session: DdlContext, part: RelationDescriptor, own: Constraint, validates: boolean): Running {
+  session.notice(leniency(`a check above the weaker "${own.name}" of "${part.name}"`), 'WARNING')
+  for (const table of withParts(session.catalog, part.oid)) {
+    yield* lockRelation(session, table.oid)
+    const constraints = table.constraints.map((c) =>
+      c.name === own.name ? { ...c, noInherit: undefined, validated: c.validated || validates } : c,
+    )
+    const next = saved(session, { ...table, constraints })
+    if (validates) yield* checkRows(session, next, own)
+  }
 }
 
 function markConstraint(session: DdlContext, table: number, part: number, of: number): void {
@@ -506,9 +564,11 @@ function markConstraint(session: DdlContext, table: number, part: number, of: nu
   saved(session, { ...now, constraints: now.constraints.map((c) => (c.oid === part ? { ...c, partOf: of } : c)) })
 }
 
-function markIndex(session: DdlContext, part: number, of: number): void {
+function* markIndex(session: DdlContext, part: number, of: number): Running {
   const index = session.catalog.relationOf(part)
   session.change('relation', part, { ...index, index: { ...index.index!, partOf: of } })
+  if (index.index!.deferrable && session.catalog.relationOf(of).index!.unique)
+    yield* makeImmediate(session, index, 'It is now part of a unique index that is not deferrable.')
 }
 
 function* alignIndex(session: DdlContext, { oid: of, index: info }: RelationDescriptor, oid: number): Running {
@@ -516,30 +576,46 @@ function* alignIndex(session: DdlContext, { oid: of, index: info }: RelationDesc
   const own = part.indexes.map((i) => session.catalog.relationOf(i)).filter((i) => !i.index!.build)
   if (info!.constraint !== undefined || own.some((i) => i.index!.partOf === of)) return
   const alike = own.find((i) => i.index!.partOf === undefined && shapeOf(i.index!) === shapeOf(info!))
-  if (alike !== undefined) return markIndex(session, alike.oid, of)
+  if (alike !== undefined) return yield* markIndex(session, alike.oid, of)
   if (info!.unique && part.partitioning !== undefined) requireKeyColumns(part, info!, 'UNIQUE')
   const names = originalNames(part, session.catalog.relationOf(of))
   const name = freeName(session, part.schema, [part.name, ...names], 'idx')
   yield* createIndex(session, part, name, { ...info!, table: oid, partOf: of })
 }
 
-/** Equal for indexes of which one can stand for the other. */
-function shapeOf({ columns, include, unique, nullsNotDistinct, predicate, method }: IndexInfo): string {
-  const keys = columns.map((c) => [
-    c.expr ? exprKey(c.expr) : c.column,
-    c.opclass,
-    c.collation,
-    c.descending,
-    c.nullsFirst,
+/** Equal for indexes of which one can stand for the other. As in PostgreSQL, direction and deferrability do not count. */
+function shapeOf({
+  columns,
+  include,
+  unique,
+  deferrable,
+  exclusion,
+  nullsNotDistinct,
+  predicate,
+  method,
+}: IndexInfo): string {
+  const keys = columns.map((c) => [c.expr ? exprKey(c.expr) : c.column, c.opclass, c.collation])
+  return JSON.stringify([
+    keys,
+    include,
+    exclusion ?? (unique || deferrable === true),
+    nullsNotDistinct,
+    predicate && exprKey(predicate),
+    method,
   ])
-  return JSON.stringify([keys, include, unique, nullsNotDistinct, predicate && exprKey(predicate), method])
 }
 
 function sameConstraint(session: DdlContext, a: Constraint, b: Constraint): boolean {
   if (a.type !== b.type || (b.notEnforced && !a.notEnforced)) return false
   if (a.type === 'c') return a.name === b.name && exprKey(a.check!) === exprKey(b.check!)
   if (a.type === 'f')
-    return a.columns.join() === b.columns.join() && JSON.stringify(a.foreign) === JSON.stringify(b.foreign)
+    return (
+      a.deferrable === b.deferrable &&
+      a.deferred === b.deferred &&
+      (b.validated || !a.validated) &&
+      a.columns.join() === b.columns.join() &&
+      JSON.stringify(a.foreign) === JSON.stringify(b.foreign)
+    )
   const [above, own] = [a, b].map((c) => session.catalog.relationOf(c.index!).index!)
   return shapeOf(above) === shapeOf(own) && own.partOf === undefined
 }
@@ -559,6 +635,7 @@ export function sparesParts({ catalog }: DdlContext, before: RelationDescriptor,
     case 'AT_AddColumn':
       throw unfit('column must be added to child tables too')
     case 'AT_DropColumn':
+      if (liveColumn(before, cmd.name) === undefined) return true
       throw refused('cannot drop column from only the partitioned table when partitions exist')
     case 'AT_AlterColumnType':
       throw unfit(`type of inherited column "${cmd.name}" must be changed in child tables too`)
@@ -582,7 +659,7 @@ export function sparesParts({ catalog }: DdlContext, before: RelationDescriptor,
       return contype !== 'CONSTR_FOREIGN'
     }
   }
-  return ['AT_ColumnDefault', 'AT_SetStatistics', 'AT_SetStorage'].includes(cmd.subtype)
+  return ['AT_ColumnDefault', 'AT_SetStatistics', 'AT_SetStorage', 'AT_SetExpression'].includes(cmd.subtype)
 }
 
 /** What a change of a table is to one of its partitions; undefined when it is nothing to it. */

@@ -185,7 +185,7 @@ export function refitRows(session: DdlContext, oid: number): void {
       if (e.kind !== 'row' || e.type !== rowType || e.items.every((item, i) => item.type === fields[i].type)) return e
       const fitted = (item: Expr, i: number): Expr =>
         item.kind === 'const' && item.text === undefined
-          ? nullOf(fields[i].type)
+          ? { ...item, ...nullOf(fields[i].type) }
           : assign(contextOf(session), fields[i], item)
       return stripped(session, { ...e, items: e.items.map(fitted) })
     },

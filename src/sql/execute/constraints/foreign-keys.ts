@@ -75,6 +75,11 @@ export function referencesToRows(catalog: Catalog, table: RelationDescriptor): r
   return [...own, ...here]
 }
 
+/** Whether DISABLE TRIGGER ALL has switched off the table's side of a foreign key. */
+export function skipsForeignKey(table: RelationDescriptor, constraint: number): boolean {
+  return table.foreignKeysDisabled === true && (table.disabledKeys?.includes(constraint) ?? true)
+}
+
 /** Makes a writer of a table other than the statement's own, for cascading. */
 export interface WriterOf {
   (table: number): RowWriter
@@ -140,9 +145,10 @@ export function checkParentsLater(
   before: readonly Value[] | undefined,
 ): void {
   const { descriptor } = child
-  if (descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
+  if (x.session.cachedSettings.isReplica) return
   for (const c of descriptor.constraints) {
     if (c.type !== 'f' || c.notEnforced || (before !== undefined && sameKey(child, c.columns, before, values))) continue
+    if (skipsForeignKey(descriptor, c.oid)) continue
     const queued = isDry(x) || c.period ? undefined : QueuedParents.of(x)
     if (queued?.add(x, child, c, values) === false) continue
     queueCheck(x, {
@@ -357,9 +363,9 @@ export function checkChildrenLater(
   writerOf: WriterOf,
   references = referencesToRows(x.session.catalog, parent.descriptor),
 ): void {
-  if (parent.descriptor.foreignKeysDisabled || x.session.cachedSettings.isReplica) return
+  if (x.session.cachedSettings.isReplica) return
   for (const ref of references) {
-    if (ref.constraint.notEnforced) continue
+    if (ref.constraint.notEnforced || skipsForeignKey(parent.descriptor, ref.constraint.oid)) continue
     const { columns, onDelete, onUpdate } = ref.constraint.foreign!
     // An equal key satisfies NO ACTION. The other actions also follow a change of spelling.
     if (values !== undefined && (onUpdate === 'a' ? sameKey : identicalKey)(parent, columns, before, values)) continue

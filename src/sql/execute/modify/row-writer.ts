@@ -17,6 +17,7 @@ import {
 } from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
+import { immediateKeyHint, isImmediateKey } from '../../catalog/index-traits.ts'
 import { rejectsNull } from '../../catalog/not-null.ts'
 import { namesRegions } from '../../catalog/regional-tables.ts'
 import type { Value } from '../../types/type.ts'
@@ -753,8 +754,10 @@ export class RowWriter {
       })
     }
     const detail = isShown ? `Key ${this.describeKey(x, index, values)} already exists.` : undefined
+    const isEarly = table.constraints.some((c) => c.name === name && isImmediateKey(x.session.catalog, c))
     return new DbError('unique_violation', `duplicate key value violates unique constraint "${name}"`, {
       detail,
+      hint: isEarly ? immediateKeyHint : undefined,
       ...this.where(x),
       constraint: name,
     })

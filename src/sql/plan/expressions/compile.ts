@@ -10,7 +10,7 @@
 import { DbError, knobs, WAIT } from '../../../base/index.ts'
 import { functionRow, operatorCall, withBuiltinOperators } from '../../bind/calls.ts'
 import { errorAt } from '../../bind/context.ts'
-import { inputSuspends } from '../../bind/domain-calls.ts'
+import { inputSuspends, literalContext } from '../../bind/domain-calls.ts'
 import { spend } from '../../bind/effort.ts'
 import { exprKey, raise, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { formatType } from '../../bind/type-name.ts'
@@ -31,7 +31,7 @@ import type { Const, CurrentRow, Distinct, EntryColumn, Expr, Func, NullIf, Var 
 import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
-import { firstUserOid, recordOid } from '../../types/oids.ts'
+import { firstUserOid, recordOid, textOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { readsPerRow, volatileCall } from '../cluster-planning.ts'
@@ -184,7 +184,7 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
 function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node {
   switch (expr.kind) {
     case 'const':
-      return literal(constantValue(scope, expr))
+      return buildConstant(scope, expr, sub)
     case 'param': {
       const i = expr.number - 1
       const argument = scope.inlined?.args[i]
@@ -335,7 +335,7 @@ export function constantValue(scope: PlanScope, expr: Const): Value {
   if (known !== undefined && known.type === type) return known.value
   let value: Value
   try {
-    value = type.parse(expr.text, expr.typmod, scope.builder.context.types)
+    value = type.parse(expr.text, expr.typmod, literalContext(scope.builder.context, expr.type))
   } catch (error) {
     if (error instanceof DbError) throw errorAt(scope.builder.context, expr.at, error)
     throw error
@@ -543,6 +543,14 @@ function mapped(arg: Node, map: (v: Value, x: Execution) => Value): Node {
       return `((${v} = ${out.of(arg)}) === null ? null : ${out.value(map)}(${v}, x))`
     },
   }
+}
+
+/** A domain check that may wait cannot run while planning, so such a literal is read again at run time. */
+function buildConstant(scope: PlanScope, expr: Const, sub: Build): Node {
+  const value = constantValue(scope, expr)
+  if (value === null || !inputSuspends(scope.builder.context, expr.type)) return literal(value)
+  const { type, typmod } = expr
+  return sub({ kind: 'viatext', arg: { ...expr, type: textOid }, type, typmod, form: 'implicit' })
 }
 
 function buildViaText(scope: PlanScope, expr: Expr & { kind: 'viatext' }, c: Collector, sub: Build): Node {

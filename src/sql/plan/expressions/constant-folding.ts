@@ -12,6 +12,7 @@
  */
 
 import { functionRow } from '../../bind/calls.ts'
+import { holdsDomain } from '../../bind/domain-calls.ts'
 import { spend } from '../../bind/effort.ts'
 import { contains } from '../../bind/function-call.ts'
 import { forEachChild, forEachQueryExpr, mapChildren } from '../../bind/scope.ts'
@@ -28,7 +29,9 @@ const known = new WeakMap<Expr, boolean>()
 
 /** Whether the expression has one value for a whole execution, by immutable functions of the system. */
 export function isFixed(scope: PlanScope, expr: Expr): boolean {
-  if (expr.kind === 'const' || expr.kind === 'param') return true
+  if (expr.kind === 'param') return true
+  if (expr.kind === 'const')
+    return expr.text === undefined || !holdsDomain(scope.builder.context.types.types, expr.type)
   let fixed = known.get(expr)
   if (fixed === undefined) {
     fixed = isImmutable(scope, expr)

@@ -5,6 +5,7 @@
  * seen through their own scope. So a condition is an expression with the scope it is to be read in.
  */
 import { forEachChild, forEachQueryExpr, forEachSubquery } from '../../bind/scope.ts'
+import { hasKeys } from '../../catalog/stored-constants.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Query } from '../../query.ts'
 import type { PlanScope } from '../scope.ts'
@@ -155,10 +156,12 @@ function hashableSides(c: Condition): Sides | null {
 }
 
 /** The two sides of an equality by which values can be hashed. */
-function hashable({ expr: e, hasSublink, volatile }: Condition): readonly Expr[] | undefined {
+function hashable({ scope, expr: e, hasSublink, volatile }: Condition): readonly Expr[] | undefined {
   if (e.kind !== 'func' || e.operator === undefined || e.args.length !== 2 || hasSublink || volatile) return undefined
   const operator = operatorByOid(e.operator)
-  return operator?.name === '=' && operator.canHash ? e.args : undefined
+  if (operator?.name !== '=' || !operator.canHash) return undefined
+  // The operators of arrays and rows fail on parts without equality, such as points. A hash table would hide that.
+  return hasKeys(scope.builder.context.types.types, e.args[0].type) ? e.args : undefined
 }
 
 /** The condition as an equality between what is known before the relation is read, left, and what its rows alone have, right. */

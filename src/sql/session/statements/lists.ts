@@ -236,7 +236,7 @@ export function liftLists(
       if (list < 0) return mapChildren(e, visit)
       const column = lists[list].marks.indexOf(markOf(e)!)
       const type = types.type(e.type)
-      const isAsWritten = e.kind !== 'const' || (liftable(e) && e.text === lists[list].values[column])
+      const isAsWritten = e.kind !== 'const' || (liftable(e, types) && e.text === lists[list].values[column])
       failed ||= !isAsWritten || type.array === 0 || type.category === 'A' || type.oid === recordOid
       const number = parameters.length + lists.slice(0, list).reduce((n, { width }) => n + width, 0) + column + 1
       columns[list][column] = { type, typmod: e.typmod }

@@ -7,6 +7,7 @@
  * Only statements on one table take part: a plan of a join may rightly depend on the values.
  */
 import { knobs, probe } from '../../../base/index.ts'
+import { holdsDomain } from '../../bind/domain-calls.ts'
 import { forEachChild, mapChildren, sameExpr } from '../../bind/scope.ts'
 import { likeOperator, likeRange } from '../../plan/paths/like-prefix.ts'
 import type { Const, Expr, Query } from '../../query.ts'
@@ -139,7 +140,7 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
   const lift = (e: Expr): Expr => {
     if (e.kind === 'const' && e.at !== undefined && e.text !== undefined) {
       const literal = places.indexOf(e.at)
-      if (literal < 0 || !liftable(e) || literals.items[literal].text !== e.text || used.has(literal)) {
+      if (literal < 0 || !liftable(e, types) || literals.items[literal].text !== e.text || used.has(literal)) {
         if (literal >= 0 && used.has(literal)) failed = true
         return e
       }
@@ -173,8 +174,9 @@ export function liftLiterals(query: Query, literals: Literals, text: string, typ
   return { query: out, parameters, fixed }
 }
 
-/** Names of objects are resolved when the plan is made. */
-export function liftable(e: Const): boolean {
+/** Names of objects are resolved when the plan is made, and the check of a domain may wait. */
+export function liftable(e: Const, types: TypeLookup): boolean {
+  if (holdsDomain(types, e.type)) return false
   return !(e.type >= 2202 && e.type <= 2206) && e.type !== 24 && e.type !== 4089 && e.type !== 4096 && e.type !== 705
 }
 

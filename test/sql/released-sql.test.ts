@@ -188,6 +188,10 @@ test('a statement that PostgreSQL rejects draws one warning', async (t) => {
   }
   await client.query('alter table t add checked d')
   assert.deepEqual(warnings, ['column "checked" is NULL in the rows of "t" that "holder" stores'])
+  await client.query('create table early (id int references late)')
+  warnings.length = 0
+  await client.query('begin; set constraints late_pkey deferred; commit')
+  assert.deepEqual(warnings, ['constraint "late_pkey" is checked immediately'])
 })
 
 test('DDL fails if a running write or a cursor would miss its effect', async () => {

@@ -38,10 +38,11 @@ export function declaredType(catalog: Catalog, { type, index }: Constraint): Con
   return (type === 'x' && catalog.relation(index!)?.index?.withoutOverlaps) || type
 }
 
-/** Whether a key is declared DEFERRABLE, but its index admits no equal entries (ddl/table/deferrable-keys.ts). */
-export function isImmediateKey(catalog: Catalog, { type, deferrable, index }: Constraint): boolean {
-  return deferrable && type !== 'f' && catalog.relation(index ?? 0)?.index?.unique === true
+/** Returns a hint if an index admits no equal entries, although its key is declared DEFERRABLE (ddl/table/deferrable-keys.ts). */
+export function immediateKeyHint(catalog: Catalog, oid = 0): string | undefined {
+  const index = catalog.relation(oid)?.index
+  const key = index && catalog.relation(index.table)?.constraints.find((c) => c.oid === index.constraint)
+  return key?.deferrable && index?.unique
+    ? 'This DEFERRABLE key is not deferred. If an earlier release created it, drop it and add it again. COMPAT.md lists the other causes.'
+    : undefined
 }
-
-export const immediateKeyHint =
-  'This DEFERRABLE key is not deferred. If an earlier release created it, drop it and add it again. COMPAT.md lists the other causes.'

@@ -7,7 +7,7 @@ import { ParameterTypes } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { Constraint, Deferrable, RelationDescriptor } from '../catalog/descriptors.ts'
-import { immediateKeyHint, isImmediateKey } from '../catalog/index-traits.ts'
+import { immediateKeyHint } from '../catalog/index-traits.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { effectivePath, requireSchema } from '../catalog/names.ts'
 import { leavesOf, withParts } from '../catalog/partitions.ts'
@@ -233,8 +233,9 @@ function* setConstraints(session: DdlContext, node: any): Command {
     const { schemaname, relname: name } = n.RangeVar
     for (const c of constraintsNamed(session, schemaname, name)) {
       if (deferred && !c.deferrable) throw new DbError('wrong_object_type', `constraint "${name}" is not deferrable`)
-      if (deferred && 'type' in c && isImmediateKey(session.catalog, c as Constraint))
-        session.notice(`constraint "${name}" is checked immediately`, 'WARNING', { hint: immediateKeyHint })
+      const { index, foreign } = c as Partial<Constraint>
+      const hint = deferred && !foreign && immediateKeyHint(session.catalog, index)
+      if (hint) session.notice(`constraint "${name}" is checked immediately`, 'WARNING', { hint })
       session.deferred.setMode(c.oid, deferred)
     }
   }

@@ -17,7 +17,7 @@ import {
 } from '../../../transaction/index.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import { isDeleteOnly } from '../../catalog/descriptors.ts'
-import { immediateKeyHint, isImmediateKey } from '../../catalog/index-traits.ts'
+import { immediateKeyHint } from '../../catalog/index-traits.ts'
 import { rejectsNull } from '../../catalog/not-null.ts'
 import { namesRegions } from '../../catalog/regional-tables.ts'
 import type { Value } from '../../types/type.ts'
@@ -753,11 +753,9 @@ export class RowWriter {
         constraint: name,
       })
     }
-    const detail = isShown ? `Key ${this.describeKey(x, index, values)} already exists.` : undefined
-    const isEarly = table.constraints.some((c) => c.name === name && isImmediateKey(x.session.catalog, c))
     return new DbError('unique_violation', `duplicate key value violates unique constraint "${name}"`, {
-      detail,
-      hint: isEarly ? immediateKeyHint : undefined,
+      detail: isShown ? `Key ${this.describeKey(x, index, values)} already exists.` : undefined,
+      hint: immediateKeyHint(x.session.catalog, index?.descriptor.oid),
       ...this.where(x),
       constraint: name,
     })

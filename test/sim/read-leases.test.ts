@@ -5,6 +5,7 @@ import { probeCounts } from '../../src/base/index.ts'
 import { ByteReader } from '../../src/encoding/index.ts'
 import { kindSplit, mergeCommitOf } from '../../src/replication/index.ts'
 import { type SimCluster, simCluster } from '../../src/testing/index.ts'
+import { ReadLeaseView } from '../../src/transaction/partitions/reads/read-lease-view.ts'
 
 const [leader, other, holder] = [1, 2, 3]
 const read = 'select v from t where k = 11'
@@ -118,6 +119,22 @@ test('a follower waits for a write that it has received, and only for the keys o
   }
   // Over this link a read sometimes finds no usable lease, and asks the leaseholder.
   assert.ok(local >= 8, `${local} local reads`)
+})
+
+test('many reads of a table check the lease once, unless a write to it is undecided', async (t) => {
+  await using cluster = await start()
+  const db = cluster.connect(holder)
+  const eachRow = 'select sum((select v from t where k = i))::int as v from unnest($1::int[]) i'
+  const keys = Array.from({ length: 30 }, (_, i) => 30 - i)
+  const checks = t.mock.method(ReadLeaseView.prototype, 'replicaFor').mock
+  await db.query('set enable_seqscan = off')
+  await db.query(eachRow, [keys])
+  assert.ok(checks.callCount() > 1 && checks.callCount() < 15, `${checks.callCount()} checks`)
+  cluster.slow(holder, leader, '20ms')
+  for (let v = 1; v <= 10; v++) {
+    await cluster.connect(leader).query(write)
+    assert.deepEqual((await db.query(eachRow, [keys])).rows, [{ v }])
+  }
 })
 
 test('a holder that is cut off delays a commit until its lease ends, and then reads nothing stale', async () => {

@@ -51,6 +51,8 @@ export const transactionKnobs = {
   maxDeferredClaims: threshold(32_768, 3),
   /** A commit with more key checks skips the SSTables that are too old to matter. */
   manyKeyChecks: threshold(8, 0),
+  /** After this many reads that each check a lease, a snapshot checks it once for a whole table or index. */
+  leaseChecksPerSpan: threshold(7, 1),
   /** A worker needs a read barrier to pin a span over more partitions. */
   pinnedPartitions: threshold(8, 1),
   /** Prefetched locks that may await their release. */
@@ -183,6 +185,7 @@ export const transactionProbes = [
   'readBarrier',
   'readHoldBlocksWriter',
   'readHoldExpired',
+  'leaseCheckedForSpan',
   'readLeaseWaits',
   'readLeasesBoundSnapshot',
   'releaseRepeated',

@@ -133,6 +133,7 @@ export class ClusterCursor implements EngineCursor {
       const uncertain = snapshot.uncertainIn(part, limit)
       if (uncertain !== 0) return uncertain < 0 ? WAIT : snapshot.moveUp(uncertain)
       snapshot.trackSpan(part)
+      snapshot.noteCheckedRead(part.start)
     }
     this.#startPart(at, after)
     this.#local = store.engine.cursor(part, at, { reverse: this.#reverse, fillCache })

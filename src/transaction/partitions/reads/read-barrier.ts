@@ -99,6 +99,9 @@ const isIntact = (replica: PartitionReplica): boolean => !(replica.removed || re
 /** The spans of this node's replicas that are final at one timestamp. */
 export class FinalSpans {
   readonly #byReplica = new Map<PartitionReplica, Span[]>()
+  /** The last result of `find`. */
+  #lastReplica: PartitionReplica | undefined
+  #lastSpan: Span | undefined
 
   add(replica: PartitionReplica, spans: readonly Span[]): void {
     const known = this.#byReplica.get(replica) ?? []
@@ -109,8 +112,18 @@ export class FinalSpans {
   find(replica: PartitionReplica | undefined, key: Uint8Array): Span | undefined {
     const spans = replica && this.#byReplica.get(replica)
     if (spans === undefined || !isIntact(replica!)) return undefined
-    for (let i = 0; i < spans.length; i++) if (covers(spans[i], key)) return spans[i]
+    for (let i = 0; i < spans.length; i++) {
+      if (!covers(spans[i], key)) continue
+      this.#lastReplica = replica
+      return (this.#lastSpan = spans[i])
+    }
     return undefined
+  }
+
+  /** Whether the span that `find` last returned has this key too. It saves the search for the key's replica. */
+  hasAgain(key: Uint8Array): boolean {
+    const replica = this.#lastReplica
+    return replica !== undefined && covers(this.#lastSpan!, key) && covers(replica.partition, key) && isIntact(replica)
   }
 
   /** Returns the spans that their replicas still hold. */

@@ -6,8 +6,18 @@
  * real time (the uncertainty interval). The snapshot then moves up to that version, if nothing it has read has changed.
  * A reader that could not restart otherwise gets a certain snapshot before its first read: one above all leaseholders' clocks.
  */
-import { DbError, probe, ROW, type Step, storageOfKey, type Timestamp, WAIT } from '../../../base/index.ts'
-import { coversSpan, type PartitionReplica, uncertaintyMicros } from '../../../replication/index.ts'
+import {
+  DbError,
+  knobs,
+  probe,
+  ROW,
+  type Step,
+  storageIds,
+  storageOfKey,
+  type Timestamp,
+  WAIT,
+} from '../../../base/index.ts'
+import { covers, coversSpan, type PartitionReplica, uncertaintyMicros } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import { ReadSet, type ReadSpan } from '../../read-set.ts'
 import { conflict, rerunStatement, storageEnd } from '../../transaction.ts'
@@ -18,8 +28,10 @@ import { chooseTimestamp, type ReadAnswer } from '../requests.ts'
 import { validateOperation } from '../routing.ts'
 import type { Barrier } from './barrier-gateway.ts'
 import type { Page } from './cluster-cursor.ts'
+import { isFinalHere } from './final-here.ts'
 import { FinalSpans } from './read-barrier.ts'
 import { ReadLeaseView } from './read-lease-view.ts'
+import { intersect } from './scan-part.ts'
 
 /** In place of a node's id: the timestamp is not a reading of one node's clock. */
 const chosenByLease = 0xffff_ffff
@@ -58,6 +70,10 @@ export class Snapshot {
   #final: FinalSpans | undefined
   /** The barrier's spans are in `reads` whole, so that single keys need not be. */
   #tracksSpans = false
+  /** Local reads that have each checked a lease. */
+  #checkedReads = 0
+  /** Checks of a whole span that have failed. Each doubles the reads before the next. */
+  #failedSpans = 0
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
@@ -181,7 +197,7 @@ export class Snapshot {
     if (barrier.local && statement !== undefined) this.#localStatement = statement
     if (this.barrierOver(barrier.spans) !== undefined) return true
     // Coarser reads fail a refresh more often. Only a function that reads other tables could still cause one.
-    const isFirst = this.#barriers === undefined
+    const isFirst = this.#final === undefined
     this.#tracksSpans =
       (isFirst || this.#tracksSpans) && barrier.local && this.#transaction.isolation === 'read committed'
     if (this.#tracksSpans) for (const span of barrier.spans) this.trackSpan(span)
@@ -232,7 +248,27 @@ export class Snapshot {
   }
 
   #isFinal(key: Uint8Array): boolean {
-    return this.#final?.find(this.#transaction.store.host.replicaFor(key), key) !== undefined
+    const final = this.#final
+    if (final === undefined) return false
+    return final.hasAgain(key) || final.find(this.#transaction.store.host.replicaFor(key), key) !== undefined
+  }
+
+  /**
+   * Counts a local read. After several, one check of the lease covers the key's storage within its partition, unless a write to
+   * that is undecided. Later reads there go straight to the engine.
+   */
+  noteCheckedRead(key: Uint8Array): void {
+    if (++this.#checkedReads < knobs.leaseChecksPerSpan * 2 ** this.#failedSpans || this.stale || this.#tracksSpans)
+      return
+    this.#checkedReads = 0
+    const replica = this.#transaction.store.host.replicaFor(key)
+    const storage = storageOfKey(key)
+    if (replica === undefined || storage < storageIds.firstUser || !covers(replica.partition, key)) return
+    const span = intersect({ start: storageEnd(storage - 1), end: storageEnd(storage) }, replica.partition)
+    if (!isFinalHere(this.#transaction, span)) return void this.#failedSpans++
+    probe('leaseCheckedForSpan')
+    this.#final ??= new FinalSpans()
+    this.#final.add(replica, [span])
   }
 
   /** Whether this node can read the key without a request. */
@@ -278,6 +314,7 @@ export class Snapshot {
       }
       if (uncertain <= this.at) {
         this.track(key, undefined)
+        if (isServed || follower !== undefined) this.noteCheckedRead(key)
         return step
       }
       if (this.moveUp(uncertain) === WAIT) return WAIT

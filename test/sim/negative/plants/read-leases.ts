@@ -22,6 +22,11 @@ export const readLeasePlants: readonly Plant[] = [
     find: 'sent + readLeaseMicros - readLeaseMarginMicros',
     replace: 'Infinity',
   }),
+  plant('undecided-table-taken-as-final', 'Later reads of a scan miss an acknowledged write.', /check the lease once/, {
+    file: 'transaction/partitions/reads/snapshot.ts',
+    find: '!isFinalHere(this.#transaction, span)',
+    replace: 'false',
+  }),
   plant('commit-before-holder', 'A commit is visible before a holder has it.', /cut off/, {
     file: 'replication/partitions/read-lease-grants.ts',
     find: 'for (const [replica, id] of survey.covered) replica.gate.add(id, end)',

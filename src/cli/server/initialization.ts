@@ -10,7 +10,6 @@ import { type Io, readText } from '../../io/index.ts'
 import type { OpenedDatabase } from '../../node/index.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import { replaceFile } from '../../storage/replace-file.ts'
-import { formatError } from '../shell/error-text.ts'
 import { readScript } from '../shell/script-text.ts'
 import { keywordsOf, StatementSplitter } from '../shell/splitter.ts'
 
@@ -85,6 +84,7 @@ function stepsOf(script: string): Step[] {
 
 async function run(database: Database, file: string, steps: readonly Step[]): Promise<void> {
   const { EmbeddedChannel } = await import('../../client/connection/embedded-channel.ts')
+  const { formatError } = await import('../shell/error-text.ts')
   const { io } = database
   const began = io.clock.monotonicMicros()
   const channel = new EmbeddedChannel(io, database, 'lattice', 'lattice', 'init')

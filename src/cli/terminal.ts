@@ -28,3 +28,5 @@ export function explain(error: unknown): string {
   if (error.hint !== undefined) lines.push(`Hint: ${error.hint}`)
   return lines.join('\n') + '\n'
 }
+
+export const print = (line: string): void => void process.stdout.write(`${line}\n`)

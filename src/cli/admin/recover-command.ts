@@ -6,6 +6,7 @@ import { nodeIo } from '../../io/node/index.ts'
 import { coldLocation, keySource } from '../../node/config/at-rest.ts'
 import type { LossReport, RangeReport } from '../../node/recovery/loss-report.ts'
 import { recoverCluster } from '../../node/recovery/recover.ts'
+import { print } from '../terminal.ts'
 
 export interface RecoverFlags {
   readonly data: readonly string[]
@@ -15,7 +16,6 @@ export interface RecoverFlags {
   readonly cold?: string
 }
 
-const print = (line: string): void => void process.stdout.write(`${line}\n`)
 const time = (micros = 0): string => (micros === 0 ? 'none' : new Date(micros / 1000).toISOString())
 
 export async function runRecover({ data, to, yes, keyFile: keyFiles = [], cold }: RecoverFlags): Promise<void> {

@@ -9,11 +9,10 @@ import { absoluteLocation, type BackupOptions, backupOptionsJson } from '../../c
 import { type Io, redactLocation } from '../../io/index.ts'
 import { nodeIo } from '../../io/node/index.ts'
 import { formatBytes } from '../format-bytes.ts'
+import { print } from '../terminal.ts'
 import type { RestoreCheck } from './restore-check.ts'
 
 const progressMs = 2_000
-
-export const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
 /** Returns a function that prints a line to standard error at most every two seconds. */
 export function progressPrinter(): (line: () => string) => void {

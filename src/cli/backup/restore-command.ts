@@ -7,7 +7,8 @@ import { nodeIo } from '../../io/node/index.ts'
 import { restoreDirectory } from '../../node/recovery/restore.ts'
 import { checkEngineName, type EngineName } from '../../storage/index.ts'
 import { formatBytes } from '../format-bytes.ts'
-import { print, progressPrinter, withJobProgress } from './backup-command.ts'
+import { print } from '../terminal.ts'
+import { progressPrinter, withJobProgress } from './backup-command.ts'
 
 interface RestoreFlags {
   readonly from: string

@@ -1,6 +1,7 @@
 /** `lattice migrate new|up|down|status`. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { defaultUrl } from '../backup/backup-commands.ts'
+import { print } from '../terminal.ts'
 import type { Migrator } from './migrator.ts'
 
 interface Options {
@@ -8,8 +9,6 @@ interface Options {
   readonly url: string
   readonly to?: number
 }
-
-const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
 export function addMigrateCommands(program: Command): void {
   const migrate = program.command('migrate').description('change the schema with versioned SQL files')

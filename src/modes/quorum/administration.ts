@@ -3,7 +3,7 @@
 import { DbError } from '../../base/index.ts'
 import { formatLocality } from '../../cluster/index.ts'
 import { type QuorumNode, type ReplicaSets, type Ring, repairStatus } from '../../replication/quorum/index.ts'
-import { readAllStats } from '../../sql/catalog/privileges.ts'
+import { readsAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import type { CallContext, CatalogAccess, TransactionAccess } from '../../sql/session/contexts.ts'
 import { storeCommand } from '../../sql/session/database/store-commands.ts'
@@ -15,8 +15,6 @@ import { quorumSession } from './quorum-session.ts'
 import { isQuorumTable } from './quorum-table.ts'
 
 const nodeOf = (session: TransactionAccess & CatalogAccess): QuorumNode => quorumSession(session).quorum.node
-const monitors = ({ rights }: TransactionAccess & CatalogAccess): boolean =>
-  rights.superuser || rights.roles.has(readAllStats)
 
 /** Lists the shared rings, and the forks of existing tables with their names. */
 function namedRings({ quorum, tables }: QuorumService): [Ring, string | undefined][] {
@@ -67,7 +65,7 @@ function repairs(node: QuorumNode, service: QuorumService): Cells[] {
 function tombstones(session: TransactionAccess & CatalogAccess): Cells[] {
   const { tables } = nodeOf(session).replica
   return [...session.catalog.relations()]
-    .filter((table) => isQuorumTable(table) && (monitors(session) || session.rights.owns(table.owner)))
+    .filter((table) => isQuorumTable(table) && (readsAllStats(session) || session.rights.owns(table.owner)))
     .map(({ oid, name, storage }) => {
       const { surveyed = true, rows = 0, tombstones = 0 } = tables.get(storage) ?? {}
       return { relid: oid, relname: name, live_rows: surveyed ? rows : null, tombstones: surveyed ? tombstones : null }
@@ -92,7 +90,7 @@ export function registerAdministration(): void {
   for (const [name, rows] of Object.entries({ lattice_ring: ring, lattice_hints: hints, lattice_repairs: repairs }))
     define(
       name,
-      (session) => (monitors(session) ? rows(nodeOf(session), session.database.service(QuorumService)) : []),
+      (session) => (readsAllStats(session) ? rows(nodeOf(session), session.database.service(QuorumService)) : []),
       'live',
     )
   define('lattice_tombstones', tombstones, 'live')

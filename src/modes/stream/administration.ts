@@ -2,10 +2,10 @@
 
 import { DbError } from '../../base/index.ts'
 import { entryOf, originsOf, peerIdText, type Vector } from '../../replication/stream/index.ts'
-import { readAllStats } from '../../sql/catalog/privileges.ts'
+import { readsAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import type { StreamStatus } from '../../sql/ports/stream.ts'
-import type { CallContext, CatalogAccess, TransactionAccess, Waiting } from '../../sql/session/contexts.ts'
+import type { CallContext, TransactionAccess, Waiting } from '../../sql/session/contexts.ts'
 import { microsTo2000 } from '../../sql/session/type-context.ts'
 import { sessionFunction } from '../../sql/system/functions/session-functions.ts'
 import { type Cells, define } from '../../sql/system/views/relation.ts'
@@ -15,8 +15,6 @@ import type { StreamService } from './stream-service.ts'
 import { streamSession } from './stream-session.ts'
 import { conflictPolicy, streamTables } from './stream-table.ts'
 
-const monitors = ({ rights }: CatalogAccess & Waiting & TransactionAccess): boolean =>
-  rights.superuser || rights.roles.has(readAllStats)
 const timeOf = (micros: number): number | null => (micros > 0 ? micros - microsTo2000 : null)
 
 /** Suspends the statement for an operation of the replicator. */
@@ -48,7 +46,7 @@ function peers(session: CallContext): Cells[] {
     applied: timeOf(peer.applied),
     acknowledged: timeOf(peer.acknowledged),
     lag_seconds: peer.lagMicros / 1e6,
-    problem: monitors(session) ? peer.problem : null,
+    problem: readsAllStats(session) ? peer.problem : null,
   }))
 }
 
@@ -57,7 +55,7 @@ function tables(session: CallContext): Cells[] {
   const own = new Map([...streamTables(session.catalog).values()].map((table) => [table.streamName, table]))
   return statusOf(session, tables).tables.flatMap(({ name, state, problem }): Cells[] => {
     const table = own.get(name)
-    if (table === undefined) return state === 'missing' && monitors(session) ? [{ stream_name: name, state }] : []
+    if (table === undefined) return state === 'missing' && readsAllStats(session) ? [{ stream_name: name, state }] : []
     const shown = session.rights.owns(table.owner) ? problem : null
     return [
       {

@@ -10,10 +10,11 @@ import {
   type Execution,
   evaluate,
   type NodeDescription,
-  Operator,
+  type Operator,
   patiently,
 } from '../../sql/execute/execution.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import { OneInput } from '../../sql/execute/operators/one-input.ts'
 import { presenceColumn } from '../../sql/execute/scan/scan.ts'
 import { requireRealRun } from '../../sql/execute/speculation.ts'
 import { built, type Path, relationPaths, scanOptions } from '../../sql/plan/paths/access-path.ts'
@@ -50,45 +51,27 @@ export function streamPaths({ rel, table, conditions, available, order, nearest 
   }))
 }
 
-class PeerFallback extends Operator {
-  readonly #input: Operator
+class PeerFallback extends OneInput {
   readonly #options: ScanOptions
   readonly #key: readonly Eval[] | undefined
   #steps: Writing | undefined
 
   constructor(input: Operator, options: ScanOptions, key: readonly Eval[] | undefined) {
-    super()
-    this.#input = input
+    super(input)
     this.#options = options
     this.#key = key
   }
 
-  produces(): readonly number[] {
-    return this.#input.produces()
-  }
-
-  override inputs(): readonly Operator[] {
-    return [this.#input]
-  }
-
-  require(needed: ReadonlySet<number>): void {
-    this.#input.require(needed)
-  }
-
-  open(x: Execution): void {
-    this.#input.open(x)
+  override open(x: Execution): void {
+    this.input.open(x)
     if (streamSession(x.session).level === undefined) this.#steps = undefined
     else this.#steps = this.#key === undefined ? this.#awaitRecovery(x) : this.#lookUp(x, this.#key)
   }
 
   next(x: Execution): Step {
-    if (this.#steps === undefined) return this.#input.next(x)
+    if (this.#steps === undefined) return this.input.next(x)
     requireRealRun(x)
-    return this.#steps.next().value ?? (this.#key === undefined ? this.#input.next(x) : END)
-  }
-
-  close(x: Execution): void {
-    this.#input.close(x)
+    return this.#steps.next().value ?? (this.#key === undefined ? this.input.next(x) : END)
   }
 
   describe(): NodeDescription {
@@ -136,7 +119,7 @@ class PeerFallback extends Operator {
       ? undefined
       : yield* awaited(x, stream.cancellable(stream.service.call('readFromPeers', request)))
     if (peers === undefined || peers.outcome === 'local') {
-      while ((step = yield* patiently(x, () => this.#input.next(x))) !== END) yield step
+      while ((step = yield* patiently(x, () => this.input.next(x))) !== END) yield step
     } else if (peers.outcome === 'remote') {
       const row = peers.rows.length === 1 ? table.valuesOf(peers.rows[0]) : yield* this.#merged(x, peers.rows)
       for (const [column, register] of registers)

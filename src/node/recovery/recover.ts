@@ -21,6 +21,7 @@ import {
 } from '../identity/fencing.ts'
 import { readPeers } from '../identity/known-peers.ts'
 import { openLogAndEngine } from '../store/log-and-engine.ts'
+import { closeAll } from '../store/store.ts'
 import { examineRange, findCut, type RecoveredRange } from './consistent-cut.ts'
 import { RowCopier } from './copy-rows.ts'
 import { chooseRanges } from './key-ranges.ts'
@@ -71,10 +72,6 @@ export async function recoverCluster(options: RecoverOptions): Promise<'recovere
 async function lock(io: Io, directory: string): Promise<() => Promise<void>> {
   const held = await io.disk.lock(directory)
   return () => held.release()
-}
-
-async function closeAll(closers: Closers): Promise<void> {
-  for (const close of closers.toReversed()) await close()
 }
 
 async function identify({ io, survivors, target }: RecoverOptions): Promise<Original[]> {

@@ -177,7 +177,7 @@ async function refuseMember(io: Io, directory: string): Promise<void> {
 }
 
 /** The last opened first. */
-async function closeAll(opened: readonly (() => Promise<void>)[]): Promise<void> {
+export async function closeAll(opened: readonly (() => Promise<void>)[]): Promise<void> {
   for (const close of opened.toReversed()) await close()
 }
 

@@ -3,7 +3,7 @@ import { storageIds, version } from '../../base/index.ts'
 import { capacityOf, storageKey } from '../../cluster/index.ts'
 import { firstKey } from '../../replication/index.ts'
 import { storagesOf } from '../../sql/catalog/descriptors.ts'
-import { readAllStats } from '../../sql/catalog/privileges.ts'
+import { readsAllStats } from '../../sql/catalog/privileges.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import type { NodeRow, PartitionRow } from '../../sql/ports/cluster.ts'
 import type { CallContext, CatalogAccess, NodeAccess } from '../../sql/session/contexts.ts'
@@ -12,7 +12,6 @@ import { type Cells, define } from '../../sql/system/views/relation.ts'
 import { arrayOf } from '../../sql/types/container/array.ts'
 
 const [int4, text, float8] = [23, 25, 701]
-const monitors = ({ rights }: CatalogAccess): boolean => rights.superuser || rights.roles.has(readAllStats)
 
 /** Clients discover nodes here, so every role sees the addresses and states. */
 function nodes(session: CatalogAccess & NodeAccess): Cells[] {
@@ -26,7 +25,7 @@ function nodes(session: CatalogAccess & NodeAccess): Cells[] {
     state: node.state,
     role: node.role,
     version: session.database.cluster === undefined ? version : node.status && (node.status.version ?? '0.0.1'),
-    ...(monitors(session) && details(node)),
+    ...(readsAllStats(session) && details(node)),
   }))
 }
 
@@ -92,7 +91,7 @@ function partitions(session: CallContext): Cells[] {
   for (const relation of catalog.relations()) {
     const table = relation.index ? catalog.relation(relation.index.table) : relation
     if (table === undefined || !['r', 'm'].includes(table.relkind) || table.partitioning !== undefined) continue
-    if (!monitors(session) && !rights.owns(table.owner)) continue
+    if (!readsAllStats(session) && !rights.owns(table.owner)) continue
     const schema = catalog.schema(table.schema)?.name
     for (const storage of storagesOf(relation))
       for (let i = firstEndingAfter(rows, storageKey(storage)); i < rows.length; i++) {
@@ -103,7 +102,7 @@ function partitions(session: CallContext): Cells[] {
   const show = (key: Uint8Array | undefined): string | undefined =>
     key && Buffer.from(rights.superuser ? key : key.subarray(0, 4)).toString('hex')
   return rows.flatMap((row, i) =>
-    monitors(session) || names[i].size > 0
+    readsAllStats(session) || names[i].size > 0
       ? {
           partition_id: row.id,
           start_key: show(row.start),

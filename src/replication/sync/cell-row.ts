@@ -13,7 +13,7 @@
  *
  * Not here: which columns merge how, rows of tables (model), bytes (cell-codec.ts).
  */
-import { assert, DbError, type Timestamp } from '../../base/index.ts'
+import { assert, type Timestamp } from '../../base/index.ts'
 import {
   addToCounter,
   addToSet,
@@ -146,16 +146,4 @@ export function newestTimestamp({ life, cells }: CellRow): Timestamp {
     }
   }
   return newest
-}
-
-/**
- * Refuses what others wrote with a clock too far ahead: it would win over everything until then. Nothing of it is joined.
- * Errors: clock_skewed.
- */
-export function refuseSkewed(row: CellRow, nowMicros: Timestamp, maxSkewMicros: number): void {
-  const ahead = newestTimestamp(row) - nowMicros
-  if (ahead <= maxSkewMicros) return
-  throw new DbError('clock_skewed', `a row's timestamp is ${Math.ceil(ahead / 1e6)} s ahead of the local clock`, {
-    hint: 'Correct the clocks on both sides. The row is accepted once the local clock catches up.',
-  })
 }

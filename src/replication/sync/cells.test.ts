@@ -11,7 +11,6 @@ import {
   insertRow,
   joinRows,
   newestTimestamp,
-  refuseSkewed,
   updateRow,
 } from './cell-row.ts'
 import {
@@ -294,14 +293,5 @@ test('bytes that are no row are refused, and nothing else happens', () => {
       }
     }),
     { numRuns: 500, ...replay },
-  )
-})
-
-test('a row of a clock far ahead is refused', () => {
-  const row = insertRow(undefined, new Map([['n', { kind: 'add', amount: 1n }]]), { timestamp: 5_000_000, origin: 'p' })
-  refuseSkewed(row, 4_600_000, 500_000)
-  assert.throws(
-    () => refuseSkewed(row, 1_000_000, 500_000),
-    (e: DbError) => e.code === 'clock_skewed' && /4 s ahead/.test(e.message),
   )
 })

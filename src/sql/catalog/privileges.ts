@@ -317,3 +317,7 @@ export function isSecured({ superuser, role, roles }: Rights, table: RelationDes
   if (table.rowSecurity !== true || superuser || role.bypassRls) return false
   return table.forceRowSecurity === true || !roles.has(table.owner)
 }
+
+export function readsAllStats({ rights }: { readonly rights: Rights }): boolean {
+  return rights.superuser || rights.roles.has(readAllStats)
+}

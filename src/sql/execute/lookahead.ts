@@ -6,7 +6,8 @@ import { DbError, END, knobs, ROW, type Step } from '../../base/index.ts'
 import type { DryRun, Prefetcher, PrefetchOptions } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
-import { type Eval, type Execution, type NodeDescription, Operator, patiently } from './execution.ts'
+import { type Eval, type Execution, type NodeDescription, type Operator, patiently } from './execution.ts'
+import { OneInput } from './operators/one-input.ts'
 import { type Draws, speculationOf } from './speculation.ts'
 
 /** Expressions that may read tables for each row. The planner marks them in a cluster. */
@@ -33,8 +34,7 @@ export interface LookaheadOptions {
   readonly rowLock?: { readonly register: number; readonly mode: number } | undefined
 }
 
-export class Lookahead extends Operator {
-  readonly #input: Operator
+export class Lookahead extends OneInput {
   readonly #options: LookaheadOptions
   readonly #prefetch: PrefetchOptions<Execution>
   #registers: readonly number[] | undefined
@@ -60,34 +60,24 @@ export class Lookahead extends Operator {
   #failure: DbError | undefined
 
   constructor(input: Operator, options: LookaheadOptions) {
-    super()
-    this.#input = input
+    super(input)
     this.#options = options
     const { kind, single } = options
     const external = kind === 'read'
     this.#prefetch = { locking: !external, external, single, dryRun: (x, item) => this.#dryRun(x, item) }
   }
-  produces(): readonly number[] {
-    return this.#input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.#input]
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.#input.require(needed)
-  }
   describe(): NodeDescription {
     return { name: 'Lookahead' }
   }
 
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#clear()
     this.#prefetcher = x.tx.prefetcher(this.#prefetch)
     this.#windows = this.#passed = 0
     this.#ended = false
     this.#stopped = false
     this.#failure = undefined
-    this.#input.open(x)
+    this.input.open(x)
   }
 
   /** The work is no longer wanted: the rows of the window, and then the input's, pass straight through. */
@@ -105,7 +95,7 @@ export class Lookahead extends Operator {
       this.#clear()
     }
     if (this.#failure !== undefined) throw this.#failure
-    return this.#ended ? END : this.#input.next(x)
+    return this.#ended ? END : this.input.next(x)
   }
 
   next(x: Execution): Step {
@@ -114,7 +104,7 @@ export class Lookahead extends Operator {
     // Even the leader of all partitions makes requests when it reads a leaderless table.
     if (x.tx.run.requests > 0 && this.#prefetch.external) this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
     const prefetcher = this.#prefetcher
-    if (prefetcher === undefined) return this.#input.next(x)
+    if (prefetcher === undefined) return this.input.next(x)
     if (this.#at === this.#count) {
       // The input goes on from the registers that it left.
       this.#load(x, this.#at - 1)
@@ -144,14 +134,14 @@ export class Lookahead extends Operator {
     return ROW
   }
 
-  close(x: Execution): void {
+  override close(x: Execution): void {
     this.#clear()
     if (this.#rows.length > 0) this.#rows = []
-    this.#input.close(x)
+    this.input.close(x)
   }
 
   #fill(x: Execution, size: number): Step {
-    const registers = (this.#registers ??= [...this.#input.produced()])
+    const registers = (this.#registers ??= [...this.input.produced()])
     const { volatileCalls, tableCalls } = (this.#callsBefore ??= {
       volatileCalls: x.volatileCalls,
       tableCalls: x.tableCalls,
@@ -190,7 +180,7 @@ export class Lookahead extends Operator {
 
   #read(x: Execution): Step {
     try {
-      return this.#input.next(x)
+      return this.input.next(x)
     } catch (error) {
       if (!(error instanceof DbError) || !/^(2[12]|P0)/.test(error.sqlstate)) throw error
       this.#failure = error

@@ -1,7 +1,8 @@
 /** The root of a heavy query in a cluster: passes a read barrier, after which this node's replicas serve the query. */
 import { type Step, WAIT } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
-import { type Execution, type NodeDescription, Operator } from './execution.ts'
+import type { Execution, NodeDescription, Operator } from './execution.ts'
+import { OneInput } from './operators/one-input.ts'
 
 /** Names the spans that the execution's fragments may read. */
 export function noteSharedSpans(x: Execution, spans: readonly Span[]): void {
@@ -14,26 +15,15 @@ export function sharedSnapshot(x: Execution): number | undefined {
   return spans && x.tx.shareSnapshot(spans)
 }
 
-export class ReadBarrier extends Operator {
-  readonly #input: Operator
+export class ReadBarrier extends OneInput {
   readonly #spans: readonly Span[]
   #opened = false
 
   constructor(input: Operator, spans: readonly Span[]) {
-    super()
-    this.#input = input
+    super(input)
     this.#spans = spans
   }
-  produces(): readonly number[] {
-    return this.#input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.#input]
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.#input.require(needed)
-  }
-  open(): void {
+  override open(): void {
     this.#opened = false
   }
   next(x: Execution): Step {
@@ -44,12 +34,12 @@ export class ReadBarrier extends Operator {
       }
       noteSharedSpans(x, this.#spans)
       this.#opened = true
-      this.#input.open(x)
+      this.input.open(x)
     }
-    return this.#input.next(x)
+    return this.input.next(x)
   }
-  close(x: Execution): void {
-    if (this.#opened) this.#input.close(x)
+  override close(x: Execution): void {
+    if (this.#opened) this.input.close(x)
     this.#opened = false
   }
   describe(): NodeDescription {

@@ -345,7 +345,6 @@ export interface FamilyOperatorRow {
 
 const readAmop = reader(pgAmop, 'amopfamily amoplefttype amoprighttype amopstrategy amopopr amopmethod amoppurpose')
 const amopByOperator = new Map<number, FamilyOperatorRow[]>()
-const amopByKey = new Map<string, FamilyOperatorRow>()
 for (const line of pgAmop.rows) {
   const cells = readAmop(line) as string[]
   const [family, left, right, strategy, operator, method] = cells.map(Number)
@@ -353,7 +352,6 @@ for (const line of pgAmop.rows) {
   const list = amopByOperator.get(operator)
   if (list === undefined) amopByOperator.set(operator, [row])
   else list.push(row)
-  amopByKey.set(`${family},${left},${right},${strategy}`, row)
 }
 
 /** Which families an operator belongs to, and as what. */
@@ -361,24 +359,13 @@ export function familiesOf(operator: number): readonly FamilyOperatorRow[] {
   return amopByOperator.get(operator) ?? []
 }
 
-export function familyOperator(family: number, left: number, right: number, strategy: number): number | undefined {
-  return amopByKey.get(`${family},${left},${right},${strategy}`)?.operator
-}
-
 const readAmproc = reader(pgAmproc, 'amprocfamily amproclefttype amprocrighttype amprocnum amproc')
-const supportFunctions = new Map<string, number>()
 const inRange = new Map<string, number>()
 for (const line of pgAmproc.rows) {
   const [family, left, right, number, func] = (readAmproc(line) as string[]).map(Number)
-  supportFunctions.set(`${family},${left},${right},${number}`, func)
   if (number === 3 && operatorClasses.some((row) => row.family === family && row.method === 403)) {
     inRange.set(`${left},${right}`, func)
   }
-}
-
-/** A support function of a family (btree 1 is the comparison), as a pg_proc oid. */
-export function supportFunction(family: number, left: number, right: number, number: number): number | undefined {
-  return supportFunctions.get(`${family},${left},${right},${number}`)
 }
 
 /** The in_range function for RANGE frames: ordered by `key`, with offsets of `offset`. */

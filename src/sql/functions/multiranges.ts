@@ -5,7 +5,7 @@
  */
 import { DbError } from '../../base/index.ts'
 import type { SqlArray } from '../types/container/array.ts'
-import { MultirangeType, SqlMultirange } from '../types/container/multirange.ts'
+import { MultirangeType, rangesIn, SqlMultirange } from '../types/container/multirange.ts'
 import { type Bound, lowerBound, RangeType, type SqlRange, upperBound } from '../types/container/range.ts'
 import type { TypeContext, Value } from '../types/type.ts'
 import type { AggregateCode, CallSite, FunctionCode, FunctionMaker } from './function.ts'
@@ -15,10 +15,6 @@ type Either = SqlRange | SqlMultirange
 
 function spanOf(value: Either): SqlRange {
   return value instanceof SqlMultirange ? value.span : value
-}
-
-function partsOf(value: Either): readonly SqlRange[] {
-  return value instanceof SqlMultirange ? value.ranges : value.empty ? [] : [value]
 }
 
 function typeAt(context: TypeContext, oid: number): MultirangeType | RangeType | undefined {
@@ -54,14 +50,14 @@ function* meetings(type: RangeType, a: readonly SqlRange[], b: readonly SqlRange
 }
 
 function overlaps(type: RangeType, a: Either, b: Either): boolean {
-  for (const [x, y] of meetings(type, partsOf(a), partsOf(b))) if (type.overlaps(x, y)) return true
+  for (const [x, y] of meetings(type, rangesIn(a), rangesIn(b))) if (type.overlaps(x, y)) return true
   return false
 }
 
 function contains(type: RangeType, a: Either, b: Either): boolean {
-  const wanted = partsOf(b)
+  const wanted = rangesIn(b)
   let found = 0
-  for (const [x, y] of meetings(type, partsOf(a), wanted)) if (containsRange(type, x, y)) found++
+  for (const [x, y] of meetings(type, rangesIn(a), wanted)) if (containsRange(type, x, y)) found++
   return found === wanted.length
 }
 

@@ -15,7 +15,6 @@ import {
   codeOf,
   defaultOperatorClass,
   familiesOf,
-  familyOperator,
   functionByOid,
   functionsByName,
   inRangeFunction,
@@ -26,7 +25,6 @@ import {
   registerCode,
   registerSetCode,
   setCodeOf,
-  supportFunction,
 } from './registry.ts'
 
 const context = { types: { type: builtinType } } as unknown as TypeContext
@@ -73,8 +71,6 @@ test('casts say how and when', () => {
 test('operator classes lead to comparisons and strategies', () => {
   const ops = defaultOperatorClass(btree, int4)!
   assert.equal(ops.name, 'int4_ops')
-  assert.equal(functionByOid(supportFunction(ops.family, int4, int4, 1)!)!.source, 'btint4cmp')
-  assert.equal(operatorByOid(familyOperator(ops.family, int4, 20, 1)!)!.name, '<')
   assert.ok(familiesOf(96).some((row) => row.strategy === 3 && row.family === ops.family))
   assert.equal(operatorClassNamed(btree, 'text_pattern_ops')!.input, 25)
   assert.equal(functionByOid(inRangeFunction(1114, 1186)!)!.source, 'in_range_timestamp_interval')

@@ -1,6 +1,6 @@
 /** What the cluster-wide views share: gathering within a statement, predicate pushdown, and privilege checks. */
 import { DbError } from '../../../base/index.ts'
-import { readAllStats } from '../../../sql/catalog/privileges.ts'
+import { readsAllStats } from '../../../sql/catalog/privileges.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
 import { equal } from '../../../sql/plan/paths/key-bounds.ts'
@@ -48,10 +48,6 @@ export function collect<Request, Response>(
   for (const [node, reason] of missing) session.notice(`the result lacks node ${node}: ${reason}`, 'WARNING')
   site.responses = responses
   return responses
-}
-
-export function readsAllStats({ rights }: CatalogAccess): boolean {
-  return rights.superuser || rights.roles.has(readAllStats)
 }
 
 /** PostgreSQL's rule for the statements of another session. */

@@ -1,6 +1,7 @@
 /** The sessions and lock waits of all nodes, and the functions that cancel or end a session. */
 
 import { slotOfNode, slotOfProcess } from '../../../cluster/index.ts'
+import { readsAllStats } from '../../../sql/catalog/privileges.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
 import type { CallContext, PreparedStatements } from '../../../sql/session/contexts.ts'
@@ -10,7 +11,7 @@ import { sessionFunction } from '../../../sql/system/functions/session-functions
 import { type Cells, define } from '../../../sql/system/views/relation.ts'
 import { askNode, probe } from '../probe.ts'
 import { backends, locks, type Owner } from './backend-probes.ts'
-import { collect, hidden, namesOf, readsAllStats, seesStatementsOf, timestampOf } from './cluster-view.ts'
+import { collect, hidden, namesOf, seesStatementsOf, timestampOf } from './cluster-view.ts'
 
 const roleOfBackend = probe('backend-role', ({ sessions }, pid: number) => sessions.get(pid)?.sessionRole ?? null)
 const signalProbe = (name: 'cancel' | 'terminate') =>

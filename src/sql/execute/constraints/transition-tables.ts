@@ -9,6 +9,7 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import type { Writing } from '../modify/row-writer.ts'
+import { OneInput } from '../operators/one-input.ts'
 import { KeptRows } from '../operators/row-store.ts'
 
 /** One as a trigger's function sees it. */
@@ -112,29 +113,11 @@ export class TransitionScan extends Operator {
 }
 
 /** A statement that keeps transition tables: they are there until its triggers are through. */
-export class WithTransitions extends Operator {
-  readonly input: Operator
-
-  constructor(input: Operator) {
-    super()
-    this.input = input
-  }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.input.require(needed)
-  }
-  open(x: Execution): void {
-    this.input.open(x)
-  }
+export class WithTransitions extends OneInput {
   next(x: Execution): Step {
     return this.input.next(x)
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     this.input.close(x)
     closeTransitions(x)
   }

@@ -11,11 +11,12 @@ import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { AggregateCode, CallSite } from '../../functions/function.ts'
 import { plainContext, type Type, type Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
-import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
+import { type Eval, type Execution, type NodeDescription, type Operator, patiently } from '../execution.ts'
 import { overflow } from '../join/hash-overflow.ts'
 import type { GatheredRow, SeqScan } from '../scan/scan.ts'
 import { GroupTable } from './group-table.ts'
 import { GradualSort } from './incremental-sort.ts'
+import { OneInput } from './one-input.ts'
 import { abbreviationsOf, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
 
 export interface AggregateCall {
@@ -103,8 +104,7 @@ export interface AggregateOptions {
   readonly typeOfRegister: (register: number) => Type | undefined
 }
 
-export class Aggregation extends Operator {
-  readonly input: Operator
+export class Aggregation extends OneInput {
   readonly options: AggregateOptions
   #tables: GroupTable<Group>[] = []
   #at = 0
@@ -126,8 +126,7 @@ export class Aggregation extends Operator {
   #due: { readonly group: Group; readonly call: number; readonly values: readonly Value[] }[] = []
 
   constructor(input: Operator, options: AggregateOptions) {
-    super()
-    this.input = input
+    super(input)
     this.options = options
     this.#keyTypes = options.sets.map((s) => s.keys.map((k) => options.keys[k].type))
     this.#keeps = options.calls.some((c) => c.distinct || c.order.length > 0 || c.direct !== undefined)
@@ -141,23 +140,20 @@ export class Aggregation extends Operator {
           ),
     )
   }
-  produces(): readonly number[] {
+  override produces(): readonly number[] {
     const { keys, calls, groupingRegisters, carried } = this.options
     return [...keys.map((k) => k.output), ...calls.map((c) => c.output), ...groupingRegisters, ...carried]
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
   }
   protected override pipelinedInputs(): readonly Operator[] {
     return []
   }
-  require(): void {
+  override require(): void {
     const all = new Set<number>(this.options.carried)
     for (const k of this.options.keys) for (const u of k.uses) all.add(u)
     for (const c of this.options.calls) for (const u of c.uses) all.add(u)
     this.input.require(all)
   }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#tables = []
     for (let s = 0; s < this.#keyTypes.length; s++)
       this.#tables.push(new GroupTable(this.#keyTypes[s], this.options.sets[s].keys))
@@ -504,7 +500,7 @@ export class Aggregation extends Operator {
       this.#step(x, this.#current!)
     }
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     if (this.#rest !== undefined) this.#rest.close(x)
     else if (!this.#filled) this.input.close(x)
     this.#rest = undefined
@@ -562,8 +558,7 @@ export interface DistinctColumn {
 }
 
 /** DISTINCT by hashing; rows that the memory has no room for are sorted (hash-overflow.ts). */
-export class HashDistinct extends Operator {
-  readonly input: Operator
+export class HashDistinct extends OneInput {
   readonly columns: readonly DistinctColumn[]
   #seen = new Set<unknown>()
   #bytes = 0
@@ -577,22 +572,15 @@ export class HashDistinct extends Operator {
     columns: readonly DistinctColumn[],
     typeOfRegister: (register: number) => Type | undefined,
   ) {
-    super()
-    this.input = input
+    super(input)
     this.columns = columns
     this.typeOfRegister = typeOfRegister
   }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     this.#needed = new Set([...needed, ...this.columns.map((c) => c.register)])
     this.input.require(this.#needed)
   }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#seen = new Set()
     this.#limit = x.session.cachedSettings.workMemory
     this.input.open(x)
@@ -630,7 +618,7 @@ export class HashDistinct extends Operator {
     this.#rest = new Unique(sorted, columns)
     this.#rest.open(x)
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     if (this.#rest !== undefined) this.#rest.close(x)
     else this.input.close(x)
     this.#rest = undefined
@@ -648,26 +636,18 @@ export class HashDistinct extends Operator {
 }
 
 /** DISTINCT and DISTINCT ON over input sorted by the columns: the first row of each run. */
-export class Unique extends Operator {
-  readonly input: Operator
+export class Unique extends OneInput {
   readonly columns: readonly { readonly register: number; readonly type: Type }[]
   #last: Value[] | undefined
 
   constructor(input: Operator, columns: readonly { readonly register: number; readonly type: Type }[]) {
-    super()
-    this.input = input
+    super(input)
     this.columns = columns
   }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     this.input.require(new Set([...needed, ...this.columns.map((c) => c.register)]))
   }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#last = undefined
     this.input.open(x)
   }
@@ -689,9 +669,6 @@ export class Unique extends Operator {
       if (!sameKey(x.r[register], last[i], type)) return false
     }
     return true
-  }
-  close(x: Execution): void {
-    this.input.close(x)
   }
   describe(): NodeDescription {
     return { name: 'Unique' }

@@ -6,6 +6,7 @@ import { type Eval, type Execution, type NodeDescription, Operator, patiently } 
 import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
 import { Concatenation } from '../prefetch.ts'
+import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
 
 /** One empty row: a query without FROM. */
@@ -53,27 +54,6 @@ export class NoRows extends Operator {
   }
 }
 
-abstract class OneInput extends Operator {
-  input: Operator
-
-  constructor(input: Operator) {
-    super()
-    this.input = input
-  }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  open(x: Execution): void {
-    this.input.open(x)
-  }
-  close(x: Execution): void {
-    this.input.close(x)
-  }
-}
-
 export interface Condition {
   readonly eval: Eval
   readonly uses: ReadonlySet<number>
@@ -89,7 +69,7 @@ export class Filter extends OneInput {
     super(lookaheadFor(input, [condition.eval]))
     this.condition = condition
   }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     this.input.require(union(needed, this.condition.uses))
   }
   override open(x: Execution): void {
@@ -122,9 +102,6 @@ export class OneTimeFilter extends OneInput {
   constructor(input: Operator, condition: Condition) {
     super(input)
     this.condition = condition
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.input.require(needed)
   }
   override open(): void {
     this.#state = 'new'
@@ -177,7 +154,7 @@ export class Project extends OneInput {
   override produces(): readonly number[] {
     return [...this.input.produces(), ...this.#registers]
   }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     const all = new Set(needed)
     for (const c of this.computations) for (const u of c.uses) all.add(u)
     this.input.require(all)
@@ -232,7 +209,7 @@ export class ProjectSet extends OneInput {
   override produces(): readonly number[] {
     return [...this.input.produces(), ...this.sets.map((s) => s.register)]
   }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     const all = new Set(needed)
     for (const s of this.sets) for (const u of s.uses) all.add(u)
     this.input.require(all)
@@ -290,9 +267,6 @@ export class Limit extends OneInput {
   }
   protected override pipelinedInputs(): readonly Operator[] {
     return []
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.input.require(needed)
   }
   override open(x: Execution): void {
     this.#started = false
@@ -369,7 +343,7 @@ export class LimitWithTies extends OneInput {
     this.keys = keys
     this.same = same
   }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     this.input.require(union(needed, new Set(this.keys)))
   }
   override open(x: Execution): void {
@@ -416,7 +390,7 @@ export class Materialize extends OneInput {
     super(input)
     this.typeOfRegister = typeOfRegister
   }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     const produced = this.input.produced()
     this.#registers = [...needed].filter((r) => produced.has(r))
     this.input.require(needed)

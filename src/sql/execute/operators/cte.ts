@@ -10,6 +10,7 @@ import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import { keyPart } from './aggregate.ts'
+import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
 
 interface SharedState {
@@ -133,8 +134,7 @@ export class CteScan extends Operator {
  * A query with common tables that are shared. Those that change data run to their end, whether or not the query reads all
  * of their rows: before it, so that a client has its rows when all is written; after it when it has none.
  */
-export class WithTables extends Operator {
-  readonly input: Operator
+export class WithTables extends OneInput {
   readonly tables: readonly SharedRows[]
   readonly writing: readonly SharedRows[]
   readonly writesLast: boolean
@@ -153,23 +153,13 @@ export class WithTables extends Operator {
     writesLast: boolean,
     runCounter: number | undefined,
   ) {
-    super()
+    super(input)
     this.#runCounter = runCounter
-    this.input = input
     this.tables = tables
     this.writing = writing
     this.writesLast = writesLast
   }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.input.require(needed)
-  }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     for (const table of this.tables) table.reset(x)
     if (this.#runCounter !== undefined) x.r[this.#runCounter] = ++this.#runs
     this.#at = 0
@@ -199,7 +189,7 @@ export class WithTables extends Operator {
     }
     return END
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     if (this.#opened) this.input.close(x)
     this.#opened = false
     for (const table of this.tables) table.reset(x)

@@ -7,7 +7,8 @@ import { nextBucket } from '../../functions/datetime/time-bucket.ts'
 import { addMicros, isInfinite, type Micros } from '../../types/datetime/calendar.ts'
 import type { Interval } from '../../types/datetime/interval.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
+import { OneInput } from './one-input.ts'
 
 /** A call of `locf` or `interpolate`. Its register holds the argument in the input, and the result in the output. */
 export interface Fill {
@@ -43,8 +44,7 @@ interface Range {
   readonly after: (bucket: Micros) => Micros
 }
 
-export class GapFill extends Operator {
-  readonly input: Operator
+export class GapFill extends OneInput {
   readonly options: GapFillOptions
   #registers: readonly number[] = []
   #range: Range | undefined
@@ -57,27 +57,18 @@ export class GapFill extends Operator {
   #isEmpty = true
 
   constructor(input: Operator, options: GapFillOptions) {
-    super()
-    this.input = input
+    super(input)
     this.options = options
   }
 
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     const { bucket, series, fills } = this.options
     const all = new Set([...needed, bucket, ...[...series, ...fills].map(({ register }) => register)])
     this.#registers = [...all].filter((register) => this.input.produced().has(register))
     this.input.require(all)
   }
 
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.input.open(x)
     this.#range = this.#previous = this.#pending = undefined
     this.#ended = false
@@ -111,10 +102,6 @@ export class GapFill extends Operator {
     this.#previous = pending
     this.#pending = undefined
     return ROW
-  }
-
-  close(x: Execution): void {
-    this.input.close(x)
   }
 
   describe(): NodeDescription {

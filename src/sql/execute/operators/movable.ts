@@ -1,8 +1,9 @@
 /** Queries that may move to a worker thread once they have run for long (session/portals/query-mover.ts). */
 import { ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Query } from '../../query.ts'
-import { type Execution, type NodeDescription, Operator, suspended } from '../execution.ts'
+import { type Execution, type NodeDescription, type Operator, suspended } from '../execution.ts'
 import type { ExecutionSession } from '../session.ts'
+import { OneInput } from './one-input.ts'
 
 /** A whole plan, or a subquery that depends on no outer row. */
 export interface MovableQuery {
@@ -82,37 +83,26 @@ export class MovableRun extends QueryStart {
 }
 
 /** The query of a statement that writes. The writes stay on the main thread. */
-export class Movable extends Operator {
-  readonly #input: Operator
+export class Movable extends OneInput {
   readonly #movable: MovableQuery
   #run: MovableRun | undefined
 
   constructor(movable: MovableQuery) {
-    super()
+    super(movable.operator)
     this.#movable = movable
-    this.#input = movable.operator
   }
-  produces(): readonly number[] {
-    return this.#input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.#input]
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.#input.require(needed)
-  }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#run?.close()
     this.#run = new MovableRun(x, this.#movable, false)
-    this.#input.open(x)
+    this.input.open(x)
   }
   next(x: Execution): Step {
-    return (this.#run ?? this.#input).next(x)
+    return (this.#run ?? this.input).next(x)
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     this.#run?.close()
     this.#run = undefined
-    this.#input.close(x)
+    this.input.close(x)
   }
   describe(): NodeDescription {
     return { name: 'Subquery Scan' }

@@ -1,8 +1,9 @@
 /** A window whose functions are all row_number, rank or dense_rank. It keeps no rows: each passes as it arrives. */
 import { ROW, type Step } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { union } from './basic.ts'
+import { OneInput } from './one-input.ts'
 
 export const rankingFunctions: readonly string[] = ['row_number', 'rank', 'dense_rank']
 
@@ -17,8 +18,7 @@ export interface RankingCall {
   readonly output: number
 }
 
-export class Ranking extends Operator {
-  readonly #input: Operator
+export class Ranking extends OneInput {
   /** The partition keys, then the order keys if a call needs peers. The input is sorted by them. */
   readonly #keys: readonly Key[]
   readonly #partitionKeys: number
@@ -29,28 +29,24 @@ export class Ranking extends Operator {
   #groups = 0
 
   constructor(input: Operator, partition: readonly Key[], order: readonly Key[], calls: readonly RankingCall[]) {
-    super()
-    this.#input = input
+    super(input)
     this.#keys = calls.some(({ kind }) => kind > 0) ? [...partition, ...order] : partition
     this.#partitionKeys = partition.length
     this.#calls = calls
     this.#last = this.#keys.map(() => null)
   }
-  produces(): readonly number[] {
-    return [...this.#input.produces(), ...this.#calls.map(({ output }) => output)]
+  override produces(): readonly number[] {
+    return [...this.input.produces(), ...this.#calls.map(({ output }) => output)]
   }
-  override inputs(): readonly Operator[] {
-    return [this.#input]
+  override require(needed: ReadonlySet<number>): void {
+    this.input.require(union(needed, new Set(this.#keys.map(({ register }) => register))))
   }
-  require(needed: ReadonlySet<number>): void {
-    this.#input.require(union(needed, new Set(this.#keys.map(({ register }) => register))))
-  }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#rows = 0
-    this.#input.open(x)
+    this.input.open(x)
   }
   next(x: Execution): Step {
-    const step = this.#input.next(x)
+    const step = this.input.next(x)
     if (step !== ROW) return step
     const { r } = x
     const keys = this.#keys
@@ -78,9 +74,9 @@ export class Ranking extends Operator {
     }
     return keys.length
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     this.#last.fill(null)
-    this.#input.close(x)
+    this.input.close(x)
   }
   describe(): NodeDescription {
     return { name: 'WindowAgg' }

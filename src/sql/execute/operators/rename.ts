@@ -4,12 +4,12 @@
  */
 import { ROW, type Step } from '../../../base/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { OneInput } from './one-input.ts'
 
 const presence = -100
 
 /** Copies a sub-query's outputs to the registers of the entry's columns. */
-export class Rename extends Operator {
-  readonly input: Operator
+export class Rename extends OneInput {
   readonly #byColumn: ReadonlyMap<number, number>
   readonly #outputs: readonly number[]
   #from: number[] = []
@@ -17,21 +17,17 @@ export class Rename extends Operator {
   #presence = -1
 
   constructor(input: Operator, byColumn: ReadonlyMap<number, number>, outputs: readonly number[]) {
-    super()
-    this.input = input
+    super(input)
     this.#byColumn = byColumn
     this.#outputs = outputs
   }
-  produces(): readonly number[] {
+  override produces(): readonly number[] {
     return [...this.#byColumn.values()]
   }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(_needed: ReadonlySet<number>): void {
+  override require(_needed: ReadonlySet<number>): void {
     this.input.require(new Set(this.#outputs))
   }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#from = []
     this.#to = []
     for (const [column, register] of this.#byColumn) {
@@ -49,9 +45,6 @@ export class Rename extends Operator {
     for (let i = 0; i < this.#from.length; i++) x.r[this.#to[i]] = x.r[this.#from[i]]
     if (this.#presence >= 0) x.r[this.#presence] = true
     return ROW
-  }
-  close(x: Execution): void {
-    this.input.close(x)
   }
   describe(): NodeDescription {
     return { name: 'Subquery Scan' }

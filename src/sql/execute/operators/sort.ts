@@ -5,9 +5,10 @@
 
 import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer } from '../spill.ts'
 import { limitOf, union } from './basic.ts'
+import { OneInput } from './one-input.ts'
 import { SortBuffer, type SortLayout } from './sort-buffer.ts'
 import { SortInput } from './sort-input.ts'
 import { abbreviationsOf, cellOrder, type RowOrder, rowOrder, type SortKey } from './sort-order.ts'
@@ -19,8 +20,7 @@ export interface SortReport {
   readonly bytes: number
 }
 
-export class Sort extends Operator {
-  readonly input: Operator
+export class Sort extends OneInput {
   readonly keys: readonly SortKey[]
   /** LIMIT + OFFSET above, when known: only so many rows are kept. */
   readonly limit: Eval | undefined
@@ -64,23 +64,16 @@ export class Sort extends Operator {
     limit?: Eval,
     offset?: Eval,
   ) {
-    super()
-    this.input = input
+    super(input)
     this.keys = keys
     this.limit = limit
     this.offset = offset
     this.typeOfRegister = typeOfRegister
   }
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
   protected override pipelinedInputs(): readonly Operator[] {
     return []
   }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     const all = union(needed, new Set(this.keys.map((k) => k.register)))
     const produced = this.input.produced()
     this.#registers = [...all].filter((r) => produced.has(r))
@@ -94,7 +87,7 @@ export class Sort extends Operator {
     this.#source = new SortInput(this.input, this.#registers, this.#layout)
     this.input.require(all)
   }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#release(x)
     this.#rows = new SortBuffer(this.#layout!)
     this.#filled = false
@@ -209,7 +202,7 @@ export class Sort extends Operator {
     x.shrink(rows.bytes)
     return ROW
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     this.input.close(x)
     this.#release(x)
   }

@@ -14,7 +14,8 @@ import type { AggregateCode, CallSite, WindowCode, WindowPartition } from '../..
 import { boolOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
+import { OneInput } from './one-input.ts'
 import { KeptRows, notHere } from './row-store.ts'
 import { type FrameOptions, Frames, PeerGroups } from './window-frame.ts'
 
@@ -39,8 +40,7 @@ export interface WindowOptions extends FrameOptions {
 /** Thrown where the slice is over. */
 const turn = Symbol('turn')
 
-export class WindowOperator extends Operator {
-  readonly input: Operator
+export class WindowOperator extends OneInput {
   readonly options: WindowOptions
   #registers: number[] = []
   #partitionAt: number[] = []
@@ -66,17 +66,13 @@ export class WindowOperator extends Operator {
   #inputEnded = false
 
   constructor(input: Operator, options: WindowOptions) {
-    super()
-    this.input = input
+    super(input)
     this.options = options
   }
-  produces(): readonly number[] {
+  override produces(): readonly number[] {
     return [...this.input.produces(), ...this.options.functions.map((f) => f.output)]
   }
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     const { partition, order, functions, offsetUses } = this.options
     const keys = [...partition, ...order].map((k) => k.register)
     const all = new Set([...needed, ...offsetUses, ...keys])
@@ -94,7 +90,7 @@ export class WindowOperator extends Operator {
     })
     this.input.require(all)
   }
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#types = this.#cellTypes(x)
     this.#first = undefined
     this.#next = undefined
@@ -244,7 +240,7 @@ export class WindowOperator extends Operator {
     x.shrink(this.#peerBytes)
     this.#peerBytes = 0
   }
-  close(x: Execution): void {
+  override close(x: Execution): void {
     this.input.close(x)
     this.#endPartition(x)
   }

@@ -1,8 +1,9 @@
 /** The operators that report a live query's reads to its `ReadRecorder`. */
 import { DbError, ROW, type Step } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
 import { union } from '../operators/basic.ts'
+import { OneInput } from '../operators/one-input.ts'
 import type { KeySet, Opening, ScanSite } from './read-predicate.ts'
 
 export interface Argument {
@@ -37,31 +38,17 @@ export function recordOpening(x: Execution, { site, args }: Recording, values: V
 }
 
 /** Returns its input's rows unchanged, and reads some of their registers. */
-abstract class Observer extends Operator {
-  protected readonly input: Operator
+abstract class Observer extends OneInput {
   protected readonly registers: readonly number[]
 
   constructor(input: Operator, registers: readonly number[]) {
-    super()
-    this.input = input
+    super(input)
     this.registers = registers
     this.estimate = typeof input.estimate === 'object' ? input.estimate : undefined
   }
 
-  produces(): readonly number[] {
-    return this.input.produces()
-  }
-
-  override inputs(): readonly Operator[] {
-    return [this.input]
-  }
-
-  require(needed: ReadonlySet<number>): void {
+  override require(needed: ReadonlySet<number>): void {
     this.input.require(union(needed, new Set(this.registers)))
-  }
-
-  close(x: Execution): void {
-    this.input.close(x)
   }
 
   describe(): NodeDescription {
@@ -81,7 +68,7 @@ export class RecordedScan extends Observer {
     this.#recording = recording
   }
 
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#values = []
     this.#opening = this.#last = undefined
     this.input.open(x)
@@ -110,7 +97,7 @@ export class RecordedKeys extends Observer {
     this.#type = type
   }
 
-  open(x: Execution): void {
+  override open(x: Execution): void {
     this.#keys = x.session.reads!.keysOf(this)
     this.input.open(x)
   }

@@ -174,21 +174,29 @@ export function filesOf(root: string, group: string): string[] {
 export function batchesOf(files: readonly string[], group?: string): string[][] {
   const shared = files.filter((file) => !runsAlone(file))
   const batches = [...Map.groupBy(shared, kindOf).values()].flatMap((alike) => {
-    const count = group === undefined ? 1 : Math.ceil(alike.length / groups[group].batch)
+    // These run in a phase of their own, in which a single batch would leave a lane idle.
+    const most = startsServers(alike[0]) ? 4 : Number.POSITIVE_INFINITY
+    const count = group === undefined ? 1 : Math.ceil(alike.length / Math.min(most, groups[group].batch))
     const bound = (i: number): number => Math.floor((i * alike.length) / count)
     return Array.from({ length: count }, (_, i) => alike.slice(bound(i), bound(i + 1)))
   })
   return [...batches, ...files.filter(runsAlone).map((file) => [file])]
 }
 
-/** The seconds of the longest files. Refresh them after a run of CI: `sort -rn .tmp/durations.tsv | head -200`. */
-const durations = new Map(
-  [...textOf('test/runner/durations.tsv').matchAll(/(.+)\t(.+)/g)].map(([, seconds, file]) => [file, Number(seconds)]),
-)
+/** Rough durations in seconds. The first match counts. */
+const estimates: readonly [files: RegExp, seconds: number][] = [
+  [/^test\/pack\//, 100],
+  [/\/(sdk|console|sql\/scripts\/scripts)\.test/, 60],
+  [/\/(kafka|rabbitmq|applications|form|faults|processes|quorum-disks|diagnostics|balancing|tiers)\.test/, 35],
+  [/^test\/(cluster|brokers|browser|recovery|engines|knobs|models|pool)\//, 15],
+  [/^test\//, 4],
+  [/^/, 1.5],
+]
 
 /** Orders batches so that a phase ends with short ones, and no lane stays idle for long. */
 export function longestFirst(batches: readonly string[][]): string[][] {
-  const secondsOf = (file: string): number => durations.get(file) ?? (file.startsWith('test/') ? 6 : 2)
+  const secondsOf = (file: string): number =>
+    extended.includes(file) || slow.includes(file) ? 10 : estimates.find(([files]) => files.test(file))![1]
   const total = (batch: string[]): number => batch.reduce((sum, file) => sum + secondsOf(file), 0)
   return batches.toSorted((a, b) => total(b) - total(a))
 }

@@ -10,6 +10,7 @@
  * Not here: the rows that deltas add up to (rows-view.ts), SQL.
  */
 import { DbError } from '../../base/index.ts'
+import { ByteOutput } from '../../replication/sync/byte-output.ts'
 import {
   type CellRow,
   decodeCellRow,
@@ -39,7 +40,7 @@ export function cellName(kind: keyof typeof prefixes, columns: readonly string[]
 }
 
 export function rowEvent(row: string, delta: CellRow): RowEvent {
-  return { $row: row, $cells: toBase64(encodeCellRow(delta)) }
+  return { $row: row, $cells: cellsText(delta) }
 }
 
 /** Undefined when the value is no such event, or says that it was written later than it was received first. */
@@ -74,7 +75,17 @@ function isWhole(cell: RowCell): boolean {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-export function toBase64(bytes: Uint8Array): string {
+/** Estimate: the cells of a few dozen rows, which then share one native allocation. */
+const slabBytes = 16 * 1024
+const scratch = new ByteOutput(slabBytes)
+let slab = new Uint8Array(0)
+let slabUsed = 0
+
+/** Encodes cells in base64. */
+export function cellsText(cells: CellRow): string {
+  scratch.length = 0
+  const bytes = encodeCellRow(cells, scratch)
+  if (bytes.length > slabBytes) scratch.take(slabBytes)
   let binary = ''
   for (let at = 0; at < bytes.length; at += 4096)
     binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + 4096))
@@ -84,7 +95,8 @@ export function toBase64(bytes: Uint8Array): string {
 /** Raises a DOMException for what is no base64. */
 export function fromBase64(text: string): Uint8Array {
   const binary = atob(text)
-  const bytes = new Uint8Array(binary.length)
+  if (slabUsed + binary.length > slab.length) [slab, slabUsed] = [new Uint8Array(Math.max(slabBytes, binary.length)), 0]
+  const bytes = slab.subarray(slabUsed, (slabUsed += binary.length))
   for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i)
   return bytes
 }

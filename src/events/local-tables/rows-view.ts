@@ -13,12 +13,11 @@ import {
   compareTimes,
   counterValue,
   decodeCellRow,
-  encodeCellRow,
   joinRows,
   setValue,
 } from '../../replication/sync/index.ts'
 import { type View, view } from '../store/views/view.ts'
-import { fromBase64, type RowEvent, readRowEvent, toBase64 } from './row-event.ts'
+import { cellsText, fromBase64, type RowEvent, readRowEvent } from './row-event.ts'
 
 export const rowsViewName = 'rows'
 
@@ -43,9 +42,7 @@ export function rowsView(): View<State, RowAnswer> {
     reduce: (state, event) => {
       // `key` has validated the event.
       const delta = { cells: (event.value as RowEvent).$cells }
-      return state.cells === ''
-        ? delta
-        : { cells: toBase64(encodeCellRow(joinRows(stateCells(state), stateCells(delta)))) }
+      return state.cells === '' ? delta : { cells: cellsText(joinRows(stateCells(state), stateCells(delta))) }
     },
     result: (state) => ({ row: rowOf(stateCells(state)), cells: state.cells }),
   })
@@ -57,7 +54,9 @@ export function stateCells({ cells }: { readonly cells: string }): CellRow {
 
 /** Returns the row by column, or null if it is deleted. Numbers are rounded as by JSON.parse. */
 export function rowOf(row: CellRow): Record<string, unknown> | null {
-  return row.life.alive ? Object.fromEntries(sourcesOf(row).flatMap((text) => Object.entries(JSON.parse(text)))) : null
+  if (!row.life.alive) return null
+  const members = sourcesOf(row).map((text) => text.trim().slice(1, -1).trim())
+  return JSON.parse(`{${members.filter(Boolean)}}`)
 }
 
 /** Returns a JSON object for each cell. Of those that have a column, the last holds its value. */

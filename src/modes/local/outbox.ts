@@ -192,7 +192,7 @@ export class Outbox {
     const { store: name, origin } = batch
     const events = origin === undefined ? batch.events : batch.events.map((e) => stamped(e, origin, at))
     const { store: local } = await this.#events.open(name)
-    const all = events.map(([k, value]) => ({ key: k, value: encoder.encode(value), contentType: jsonType }))
+    const all = events.map(([k, value]) => ({ key: k, value: Buffer.from(value), contentType: jsonType }))
     try {
       await local.append(all)
     } catch (error) {

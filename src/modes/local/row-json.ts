@@ -36,7 +36,6 @@ interface Source {
 }
 
 const decoder = new TextDecoder()
-const encoder = new TextEncoder()
 
 /** An event's JSON text, or an object from a view. A merged row has its cells, which hold the text of its values. */
 export type RowText = Uint8Array | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
@@ -94,7 +93,7 @@ export class RowJson {
       this.#context.requireFinalized?.(`this value of "${m.column.name}" in an event`, since.localMigrations)
       parts.push(`${quoteJson(m.exactName)}:${JSON.stringify(toExactJson(value, m.type, this.#context))}`)
     }
-    return encoder.encode(`{${parts.join(',')}}`)
+    return Buffer.from(`{${parts.join(',')}}`)
   }
 
   /** Returns the JSON texts of a set's elements. Throws feature_not_supported for one that has none. */

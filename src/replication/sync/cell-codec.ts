@@ -26,8 +26,7 @@ const setTag = 3
 /** A counter of 2^512 has counted for longer than there is time. */
 const maxCountBytes = 64
 
-export function encodeCellRow({ life, cells }: CellRow): Uint8Array {
-  const out = new ByteOutput()
+export function encodeCellRow({ life, cells }: CellRow, out = new ByteOutput()): Uint8Array {
   out.u8(format)
   writeTime(out, life.at)
   out.u8(life.alive ? 1 : 0)
@@ -35,7 +34,7 @@ export function encodeCellRow({ life, cells }: CellRow): Uint8Array {
   return out.bytes
 }
 
-/** Errors: incompatible_format, protocol_violation (malformed). */
+/** Registers are views of the bytes. Errors: incompatible_format, protocol_violation (malformed). */
 export function decodeCellRow(bytes: Uint8Array): CellRow {
   const input = syncReader(bytes)
   const found = input.u8()
@@ -103,7 +102,7 @@ function writeCell(out: ByteOutput, cell: RowCell): void {
 
 function readCell(input: ByteReader): RowCell {
   const tag = input.u8()
-  if (tag === registerTag) return { kind: 'register', at: readTime(input), value: input.block().slice() }
+  if (tag === registerTag) return { kind: 'register', at: readTime(input), value: input.block() }
   if (tag === counterTag) {
     const epoch = readTime(input)
     return { kind: 'counter', epoch, counts: readMap(input, 3, () => readCount(input)) }

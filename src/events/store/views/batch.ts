@@ -19,7 +19,7 @@ import { keyHistory, type Source, wholeHistory } from './history.ts'
 import { type Item, itemOf, keyOf, partsOf } from './item.ts'
 import { feedKey, firstMark, keyedMark, lastMark, type Mark, markAtEnd, stateKey } from './space-keys.ts'
 import type { View } from './view.ts'
-import { encodeKeyRecord, encodeSnapshot, type KeyRecord } from './view-record.ts'
+import { encodeKeyRecord, encodeSnapshot, encodeText, type KeyRecord } from './view-record.ts'
 
 /** What a batch works with. */
 export interface Workplace {
@@ -244,18 +244,27 @@ export class Batch {
     const sequence = changed ? ++this.#sequence : (record?.sequence ?? 0)
     const { count, last, reach, least, since, sinceBytes } = folding
     const next: KeyRecord = {
-      ...{ state, answer, count, last, reach, least, since, sinceBytes, sequence },
+      state,
+      answer,
+      count,
+      last,
+      reach,
+      least,
+      since,
+      sinceBytes,
+      sequence,
       corrected: correction ? sequence : (record?.corrected ?? 0),
       before: group.erased ? undefined : correction ? old : record?.before,
       changedAt: changed ? this.#positions : (record?.changedAt ?? this.#positions),
     }
     this.changes.push({ key: stateKey(build, key), value: encodeKeyRecord(next) })
-    this.held.set(key, { record: next, state: folding.state })
+    // Most keys of a load get one event, and holding their states would only burden the garbage collector.
+    if (record !== undefined) this.held.set(key, { record: next, state: folding.state })
     if (!changed) return
     if (record !== undefined && record.sequence > 0) {
       this.changes.push({ key: feedKey(build, record.sequence), value: undefined })
     }
-    this.changes.push({ key: feedKey(build, sequence), value: new TextEncoder().encode(JSON.stringify(key)) })
+    this.changes.push({ key: feedKey(build, sequence), value: encodeText(key) })
     this.answers.push({ key, sequence, correction, old: group.erased ? undefined : old, new: answer })
   }
 }

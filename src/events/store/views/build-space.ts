@@ -9,7 +9,7 @@ import type { Change, OrderedMap } from '../ordered-map.ts'
 import type { EventParts } from './item.ts'
 import * as keys from './space-keys.ts'
 import type { KeyRecord, Progress, Snapshot } from './view-record.ts'
-import { decodeKeyRecord, decodeSnapshot, decodeText, encodeText } from './view-record.ts'
+import { decodeAnswer, decodeKeyRecord, decodeSnapshot, decodeText, encodeText } from './view-record.ts'
 
 /** That an event was folded in: into which key, and itself when the view can retract it. */
 export interface Applied {
@@ -38,21 +38,26 @@ export class BuildSpace {
     return found.map((bytes) => bytes && decodeKeyRecord(bytes))
   }
 
+  async answers(names: readonly string[]): Promise<unknown[]> {
+    const found = await this.map.get(names.map((n) => keys.stateKey(this.build, n)))
+    return found.map((bytes) => bytes && decodeAnswer(bytes))
+  }
+
   /** Keys that have an answer, ascending by their UTF-8, from `from` on, or behind `behind`. */
   async entries(options: {
     from?: string
     behind?: string
     limit: number
-  }): Promise<{ key: string; record: KeyRecord }[]> {
-    const out: { key: string; record: KeyRecord }[] = []
+  }): Promise<{ key: string; value: unknown }[]> {
+    const out: { key: string; value: unknown }[] = []
     const { to } = keys.kindRange(this.build, 's')
     let from = keys.stateKey(this.build, options.from ?? '')
     if (options.behind !== undefined) from = successor(keys.stateKey(this.build, options.behind))
     while (out.length < options.limit) {
       const found = await this.map.scan({ from, to, limit: page })
       for (const { key, value } of found) {
-        const record = decodeKeyRecord(value)
-        if (record.answer !== undefined && out.length < options.limit) out.push({ key: keys.keyOfState(key), record })
+        const answer = decodeAnswer(value)
+        if (answer !== undefined && out.length < options.limit) out.push({ key: keys.keyOfState(key), value: answer })
       }
       if (found.length < page) break
       from = successor(found[found.length - 1].key)

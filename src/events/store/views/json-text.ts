@@ -8,13 +8,13 @@ const maxDepth = 200
 
 /** JSON text of `value`. Throws a TypeError that says where the value is no JSON. Absent and undefined properties are one. */
 export function jsonText(value: unknown): string {
-  const wrong = fault(value, '', 0)
-  if (wrong !== undefined) throw new TypeError(`not JSON: ${wrong}`)
+  // Only a second pass builds the paths.
+  if (fault(value, undefined, 0) !== undefined) throw new TypeError(`not JSON: ${fault(value, '', 0)}`)
   return JSON.stringify(value)
 }
 
 /** What is wrong with a value, and where (a JSON pointer), or undefined. */
-function fault(value: unknown, path: string, depth: number): string | undefined {
+function fault(value: unknown, path: string | undefined, depth: number): string | undefined {
   switch (typeof value) {
     case 'string':
     case 'boolean':
@@ -30,7 +30,7 @@ function fault(value: unknown, path: string, depth: number): string | undefined 
   if (depth === maxDepth) return `deeper than ${maxDepth} levels at ${path}`
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const wrong = fault(value[i], `${path}/${i}`, depth + 1)
+      const wrong = fault(value[i], path?.concat(`/${i}`), depth + 1)
       if (wrong !== undefined) return wrong
     }
     return undefined
@@ -41,7 +41,7 @@ function fault(value: unknown, path: string, depth: number): string | undefined 
   }
   for (const name of Object.keys(value)) {
     const inner = (value as Record<string, unknown>)[name]
-    const wrong = inner === undefined ? undefined : fault(inner, `${path}/${name}`, depth + 1)
+    const wrong = inner === undefined ? undefined : fault(inner, path?.concat(`/${name}`), depth + 1)
     if (wrong !== undefined) return wrong
   }
   return undefined

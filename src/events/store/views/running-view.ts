@@ -38,7 +38,7 @@ export interface RunningOptions {
   readonly clock: Pick<Clock, 'monotonicMicros'>
   readonly tasks: Pick<Tasks, 'yield'>
   readonly limits: ViewLimits
-  readonly listener: (changes: readonly ViewChange[]) => void
+  readonly listeners: ReadonlySet<(changes: readonly ViewChange[]) => void>
 }
 
 interface Read {
@@ -240,14 +240,13 @@ export class RunningView {
     this.#former = undefined
     const positions = this.#positions()
     const { sequence } = this.#builder
-    this.#options.listener([
-      { view: this.name, key: '', sequence, kind: 'rebuilt', old: undefined, new: undefined, positions },
-    ])
+    for (const listener of this.#options.listeners)
+      listener([{ view: this.name, key: '', sequence, kind: 'rebuilt', old: undefined, new: undefined, positions }])
     return true
   }
 
   #publish(answers: readonly AnswerChange[]): void {
-    if (answers.length === 0) return
+    if (answers.length === 0 || this.#options.listeners.size === 0) return
     const positions = this.#positions()
     const changes = answers.map((a): ViewChange => {
       const kind = a.correction ? 'correction' : 'advance'
@@ -261,7 +260,7 @@ export class RunningView {
         positions,
       }
     })
-    this.#options.listener(changes)
+    for (const listener of this.#options.listeners) listener(changes)
   }
 
   #report(error: unknown): ViewFailureReport {

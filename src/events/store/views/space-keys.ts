@@ -17,10 +17,19 @@
  *
  * Not here: what the values are (build-space.ts, view-record.ts).
  */
+import { putU32 } from '../../../base/index.ts'
 import { formatUlid, parseUlid, ulidBytes } from '../../../replication/sync/index.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
+
+/** Encodes text. V8 keeps an array of up to 64 bytes on its heap, while TextEncoder allocates native memory for each. */
+export function utf8(text: string): Uint8Array {
+  if (text.length > 64) return encoder.encode(text)
+  const bytes = new Uint8Array(text.length)
+  for (let i = 0; i < text.length; i++) if ((bytes[i] = text.charCodeAt(i)) > 127) return encoder.encode(text)
+  return bytes
+}
 
 export type Mark = string
 /** Before and after every mark. */
@@ -56,7 +65,7 @@ export const nextBuild = Uint8Array.of(1)
 export const discarded = { from: Uint8Array.of(2), to: Uint8Array.of(3) }
 
 export function viewRecord(name: string): Uint8Array {
-  const text = encoder.encode(name)
+  const text = utf8(name)
   const key = new Uint8Array(1 + text.length)
   key.set(text, 1)
   return key
@@ -99,7 +108,7 @@ export function buildRange(build: number): { from: Uint8Array; to: Uint8Array } 
 }
 
 export function stateKey(build: number, key: string): Uint8Array {
-  const text = encoder.encode(key)
+  const text = utf8(key)
   const out = begin(build, 's', text.length)
   out.set(text, head)
   return out
@@ -109,7 +118,7 @@ export function keyOfState(bytes: Uint8Array): string {
 }
 
 export function keyedMark(build: number, kind: 'n' | 'k', key: string, mark: Mark): Uint8Array {
-  const text = encoder.encode(key)
+  const text = utf8(key)
   let zeros = 0
   for (const byte of text) if (byte === 0) zeros++
   const out = begin(build, kind, text.length + zeros + 2 + markBytes)
@@ -135,9 +144,8 @@ export function eventKey(build: number, mark: Mark): Uint8Array {
 
 export function feedKey(build: number, sequence: number): Uint8Array {
   const out = begin(build, 'f', 8)
-  const view = new DataView(out.buffer)
-  view.setUint32(head, Math.floor(sequence / 2 ** 32))
-  view.setUint32(head + 4, sequence >>> 0)
+  putU32(out, head, Math.floor(sequence / 2 ** 32))
+  putU32(out, head + 4, sequence >>> 0)
   return out
 }
 export function sequenceOfFeed(bytes: Uint8Array): number {

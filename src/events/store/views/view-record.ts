@@ -3,7 +3,7 @@
  *
  * Not here: where it is kept (build-space.ts), how it moves on (folding.ts).
  */
-import type { Mark } from './space-keys.ts'
+import { type Mark, utf8 } from './space-keys.ts'
 
 /** The state after some events of a key, as text: what snapshots are. */
 export interface Snapshot {
@@ -47,11 +47,10 @@ export interface Progress {
   readonly sequence: number
 }
 
-const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 export function encodeText(value: unknown): Uint8Array {
-  return encoder.encode(JSON.stringify(value))
+  return utf8(JSON.stringify(value))
 }
 export function decodeText<T>(bytes: Uint8Array): T {
   return JSON.parse(decoder.decode(bytes)) as T
@@ -59,7 +58,7 @@ export function decodeText<T>(bytes: Uint8Array): T {
 
 /** Texts inside of texts would be escaped: they are kept as JSON within JSON, and come out as they went in. */
 export function encodeSnapshot(s: Snapshot): Uint8Array {
-  return encoder.encode(
+  return utf8(
     `{"count":${s.count},"last":"${s.last}","reach":${JSON.stringify(s.reach)},"least":${JSON.stringify(s.least)},"state":${s.state}}`,
   )
 }
@@ -69,13 +68,17 @@ export function decodeSnapshot(bytes: Uint8Array): Snapshot {
 }
 
 export function encodeKeyRecord(r: KeyRecord): Uint8Array {
-  const { state, answer, before, ...rest } = r
-  const parts = [`"state":${state}`]
   // Most often readers get the state itself.
-  if (answer === undefined) parts.push('"gone":true')
-  else if (answer !== state) parts.push(`"answer":${answer}`)
-  if (before !== undefined) parts.push(`"before":${before}`)
-  return encoder.encode(`${JSON.stringify(rest).slice(0, -1)},${parts.join(',')}}`)
+  const answer = r.answer === undefined ? ',"gone":true' : r.answer === r.state ? '' : `,"answer":${r.answer}`
+  const before = r.before === undefined ? '' : `,"before":${r.before}`
+  const folded = `"count":${r.count},"last":"${r.last}","reach":[${r.reach}],"least":[${r.least}],"since":${r.since},"sinceBytes":${r.sinceBytes}`
+  const changes = `"sequence":${r.sequence},"corrected":${r.corrected},"changedAt":[${r.changedAt}]`
+  return utf8(`{${folded},${changes},"state":${r.state}${answer}${before}}`)
+}
+/** Returns the parsed answer of a key record, or undefined. */
+export function decodeAnswer(bytes: Uint8Array): unknown {
+  const { gone, state, answer = state } = decodeText<{ gone?: true; state: unknown; answer?: unknown }>(bytes)
+  return gone ? undefined : answer
 }
 export function decodeKeyRecord(bytes: Uint8Array): KeyRecord {
   const { gone, ...read } = decodeText<any>(bytes)

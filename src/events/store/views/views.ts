@@ -222,11 +222,13 @@ class StoredViews implements Views {
       const stores = this.#storesOf(checked(view))
       const running = this.#views.get(view.name)
       await running?.stop()
-      const listener = (changes: readonly ViewChange[]) => {
-        for (const l of this.#listeners) l(changes)
-      }
       const { clock, tasks } = this.#options
-      const next = new RunningView(view, stores, this.#shelf, { clock, tasks, limits: this.#limits, listener })
+      const next = new RunningView(view, stores, this.#shelf, {
+        clock,
+        tasks,
+        limits: this.#limits,
+        listeners: this.#listeners,
+      })
       try {
         await next.open()
       } catch (error) {
@@ -310,16 +312,13 @@ class StoredViews implements Views {
 
   async getAll(name: string, keys: readonly string[]): Promise<unknown[]> {
     const { space } = await this.#view(name).answering(true)
-    return (await space.records(keys)).map((record) => parsed(record?.answer))
+    return space.answers(keys)
   }
 
   async entries(name: string, { from, behind, limit, asOf, wait = true }: EntriesOptions & ReadOptions) {
     const view = this.#view(name)
     const { space } = await view.answering(wait)
-    if (asOf === undefined) {
-      const found = await space.entries({ from, behind, limit })
-      return found.map(({ key, record }) => ({ key, value: parsed(record.answer) }))
-    }
+    if (asOf === undefined) return space.entries({ from, behind, limit })
     const { builder, positions, upTo } = await this.#point(view, asOf)
     const out: { key: string; value: unknown }[] = []
     for (let last = behind; out.length < limit; ) {

@@ -28,6 +28,16 @@ for (const statement of [
   `set lattice.ttl = '1 minute'`,
   `update visit set v = 'expiring' where id = 2`,
   'reset lattice.ttl',
+  'create role ann',
+  'create table note (id int primary key, who text, v text) with (replication = quorum)',
+  'grant all on note to ann',
+  'alter table note enable row level security',
+  'create policy own on note using (who = current_user)',
+  'set role ann',
+  `insert into note values (1, 'ann'), (2, 'ann')`,
+  `update note set v = 'guarded'`,
+  'delete from note where id = 2',
+  'reset role',
 ])
   await db.query(statement)
 for (const node of cluster.nodes) await cluster.connect(node).query(`update hit set n = n + ${node} where page = '/'`)

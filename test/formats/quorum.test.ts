@@ -38,7 +38,13 @@ for (const name of fixtureNames('quorum'))
     assert.deepEqual(await readAlone(cluster, 1), after)
     const db = cluster.connect(1)
     if (name !== 'f3f60ba8')
-      assert.deepEqual((await db.query('table visit', [], { consistency: 'one' })).rows, [{ id: 1, v: 'seeded' }])
+      assert.deepEqual(
+        (await db.query('table visit union all select id, v from note', [], { consistency: 'one' })).rows,
+        [
+          { id: 1, v: 'seeded' },
+          { id: 1, v: 'guarded' },
+        ],
+      )
     const backlog = () => db.sql`select node, hints from lattice_hints`
     assert.deepEqual(await backlog(), [{ node: 3, hints: 3 }])
     await Promise.all([2, 3].map((node) => cluster.restart(node)))

@@ -151,8 +151,8 @@ export const serviceKnobs = {
   modeChangeRows: threshold(2_000, 3),
   /** The size that it aims at. */
   modeChangeBytes: threshold(2 << 20, 512),
-  /** Size of the pieces in which a large insert into a local table leaves memory. */
-  localSpillBytes: threshold(4 << 20, 64 << 10),
+  /** Heap that a transaction's writes to quorum or local tables take before they spill. */
+  leaderlessSpillBytes: threshold(8 << 20, 4 << 10),
   /** A search of a local table's index that finds more rows scans the table instead. */
   maxLocalIndexKeys: threshold(50_000, 5),
   /** Rows that a scan of a local table reads at once. */
@@ -234,7 +234,7 @@ export const serviceKnobs = {
 export const serviceProbes = [
   'modeChangeContinued',
   'localIndexSearched',
-  'localInsertSpilled',
+  'leaderlessWritesSpilled',
   'lockAffinityFound',
   'assignedWholeColumn',
   'renewalRounded',

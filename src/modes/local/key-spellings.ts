@@ -1,4 +1,5 @@
 /** Events name a row by the text of its key, but equal keys can have different texts, as 1.0 and 1.00 do. */
+import { knobs } from '../../base/index.ts'
 import type { Column } from '../../sql/catalog/descriptors.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
@@ -31,7 +32,10 @@ export function* keySpellings(x: Execution, store: string, type: Type, owner: ob
   const pages = mergedPages(yield* awaited(x, tables.open(store, true)), undefined)
   for (let page = yield* awaited(x, pages()); page !== undefined; page = yield* awaited(x, pages()))
     for (const { key } of page) add(key)
-  for (const { key, values } of writes.rows(store, Number.POSITIVE_INFINITY)) if (values !== undefined) add(key)
+  for (const keys = yield* awaited(x, writes.keys(store, Number.POSITIVE_INFINITY)); keys.length > 0; ) {
+    const own = yield* awaited(x, writes.load(store, keys.splice(0, knobs.localPageRows), Number.POSITIVE_INFINITY))
+    for (const [key, list] of own) if (list.at(-1)!.values !== undefined) add(key)
+  }
   x.shared.set(owner, texts)
   return texts
 }

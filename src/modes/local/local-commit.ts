@@ -9,18 +9,15 @@
  *
  * Not here: what was written (local-writes.ts), the transaction (transaction/).
  */
-import { DbError, END, knobs, probe, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, type Step, WAIT } from '../../base/index.ts'
 import { cellToleranceMicros, rowEvent } from '../../events/local-tables/row-event.ts'
 import { deltaOf, type RowStep } from '../../events/local-tables/row-step.ts'
 import { type RowAnswer, rowsViewName, stateCells } from '../../events/local-tables/rows-view.ts'
 import type { NewEvent } from '../../events/store/index.ts'
 import { newestTimestamp } from '../../replication/sync/index.ts'
-import { awaited } from '../../sql/execute/awaited.ts'
-import type { Execution } from '../../sql/execute/execution.ts'
-import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { OwnedTransaction } from '../../transaction/index.ts'
 import type { LocalTables, OpenTable } from './local-tables.ts'
-import type { LocalWrite, LocalWrites, Spill } from './local-writes.ts'
+import type { LocalWrite, LocalWrites } from './local-writes.ts'
 import { jsonType, maxEventBytes, type OutboxBatch, type OutboxEntry, parted } from './outbox.ts'
 import { changesOf, type PublishingSession } from './publishing.ts'
 
@@ -100,21 +97,21 @@ export class LocalCommit {
 
   async #prepare(): Promise<void> {
     this.#tables.outbox.check()
-    this.#entries = this.#writes.spills.flatMap(({ entries }) => entries.map((key) => ({ key })))
-    const byStore = new Map<string, LocalWrite[]>()
-    for (const w of this.#writes.all) {
-      const list = byStore.get(w.store)
-      if (list === undefined) byStore.set(w.store, [w])
-      else list.push(w)
-    }
-    // All take their turns in one order: none waits for another that waits for it.
-    const names = [...byStore.keys()].sort()
+    const [buffered, { hasSpilled }] = [this.#writes.batches(), this.#writes]
+    // Commits take their turns in one order, which prevents deadlocks.
+    for (const name of [...this.#writes.merging].sort()) this.#turns.push(await this.#tables.takeTurn(name))
     const batches: OutboxBatch[] = []
-    for (const name of names) {
-      const writes = byStore.get(name)!
-      if (!(writes[0].what instanceof Uint8Array)) this.#turns.push(await this.#tables.takeTurn(name))
-      const events = await eventsOf(this.#tables, writes)
-      if (events.length > 0) batches.push({ store: name, events })
+    for (const read of buffered) {
+      for (const [store, group] of Map.groupBy(await read(), ({ table }) => table)) {
+        const writes = hasSpilled ? await this.#wholeRows(store, group) : group
+        const events = writes.length === 0 ? [] : await eventsOf(this.#tables, writes)
+        const earlier = batches.at(-1)?.store === store ? batches.pop()!.events : []
+        if (earlier.length + events.length > 0) batches.push({ store, events: earlier.concat(events) })
+      }
+      if (this.#abandoned) return
+      if (!hasSpilled || parted(batches).length < 2) continue
+      for (const batch of parted(batches.splice(0))) this.#entries.push({ key: this.#stage(batch, true) })
+      await this.#tx.overlay.backlog
     }
     if (this.#publishing !== undefined) {
       for (const batch of await changesOf(this.#publishing, this.#tx)) {
@@ -124,14 +121,28 @@ export class LocalCommit {
     }
     if (batches.length === 0) return
     const parts = parted(batches)
-    if (parts.length === 1 && this.#tx.overlay.empty && parts[0].origin === undefined) return this.#append(parts[0])
+    if (parts.length + this.#entries.length === 1 && this.#tx.overlay.empty && parts[0].origin === undefined)
+      return this.#append(parts[0])
+    for (const batch of parts) this.#entries.push({ key: this.#stage(batch, false), batch })
+  }
+
+  /** A row's writes become one event, so the batch with its first write takes them all. */
+  async #wholeRows(store: string, batch: LocalWrite[]): Promise<LocalWrite[]> {
+    if (!this.#writes.merging.has(store) || !this.#writes.isTracked(store)) return batch
+    const rows = await this.#writes.load(
+      store,
+      batch.map(({ key }) => key),
+      Number.POSITIVE_INFINITY,
+    )
+    return [...rows.values()].filter(([first]) => first.position >= batch[0].position).flat()
+  }
+
+  /** Adds an outbox entry to the transaction, and returns its key. */
+  #stage(batch: OutboxBatch, isBulk: boolean): Uint8Array {
     const { outbox } = this.#tables
-    for (const batch of parts) {
-      const key = outbox.entryKey(this.#tables.newKey())
-      this.#entries.push({ key, batch })
-      const value = outbox.entryValue(batch)
-      this.#tx.put(key, value, 0, value.length)
-    }
+    const [key, value] = [outbox.entryKey(this.#tables.newKey()), outbox.entryValue(batch)]
+    this.#tx.put(key, value, 0, value.length, isBulk)
+    return key
   }
 
   async #append({ store: name, events }: OutboxBatch): Promise<void> {
@@ -142,30 +153,12 @@ export class LocalCommit {
 }
 
 async function eventsOf(tables: LocalTables, writes: readonly LocalWrite[]): Promise<Events> {
-  const [{ store, what }] = writes
+  const [{ table: store, what }] = writes
   const table = await tables.open(store, !(what instanceof Uint8Array))
   const events = table.merging ? await deltas(tables, table, writes) : plainEvents(writes)
   if (!table.merging) await tables.checkValues(store, events)
   for (const [key, value] of events) checkSize(store, key, value)
   return events
-}
-
-/** Turns a large insert's newest rows into outbox entries. It takes no turn, so a concurrent insert of the same key merges. */
-export function* spill(
-  x: Execution,
-  tables: LocalTables,
-  [writes, { store, entries }]: [LocalWrite[], Spill],
-): Writing {
-  probe('localInsertSpilled')
-  while (writes.length > 0) {
-    const events = yield* awaited(x, eventsOf(tables, writes.splice(0, knobs.localPageRows)))
-    for (const batch of parted([{ store, events }])) {
-      const [key, value] = [tables.outbox.entryKey(tables.newKey()), tables.outbox.entryValue(batch)]
-      entries.push(key)
-      x.tx.put(key, value, 0, value.length, true)
-      if (x.tx.overlay.backlog) yield* awaited(x, x.tx.overlay.backlog)
-    }
-  }
 }
 
 async function deltas(tables: LocalTables, table: OpenTable, writes: readonly LocalWrite[]): Promise<Events> {

@@ -97,10 +97,11 @@ const localMethod: TableMethod = {
   restore: localRestore,
   mover: localMover,
   checkIndex: checkLocalIndex,
-  writer: (options, catalog) =>
+  writer: (options, catalog, query) =>
     new LocalRowWriter(
       { ...options, indexes: [], unordered: [], exclusions: [] },
       storeName(catalog, options.access.descriptor),
+      query,
     ),
   acceptsOption: (name) => /^(primary_key$|event_database$|dropped\.|member\.|merge\.|missing\.)/.test(name),
   draft(session, { elements, options: written, temporary }) {

@@ -19,22 +19,27 @@ import {
   type WriterOptions,
   type Writing,
 } from '../../sql/execute/modify/row-writer.ts'
+import { RowSerializer } from '../../sql/execute/spill.ts'
+import type { Query } from '../../sql/query.ts'
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import { portableContext, type Type, type Value } from '../../sql/types/type.ts'
+import { fillCounter } from '../counters.ts'
 import { hasSpellings, keySpellings } from './key-spellings.ts'
-import { spill } from './local-commit.ts'
 import { requireLocal } from './local-session.ts'
 import { isMerging, keyColumn, memberName, mergeKind, registerGroups } from './local-table.ts'
+import type { LocalWrite } from './local-writes.ts'
 import { RowJson } from './row-json.ts'
 import { type FoundRow, rowsByKey } from './row-source.ts'
 
-const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 export class LocalRowWriter extends RowWriter {
   readonly #store: string
   readonly #merging: boolean
   readonly #restoring: boolean
+  /** Whether a join may bring a row more than once. */
+  readonly #joins: boolean
+  readonly #serializer: RowSerializer
   readonly #key: Column
   readonly #keyType: Type
   readonly #groups: readonly { readonly cell: string; readonly columns: readonly Column[] }[]
@@ -51,10 +56,12 @@ export class LocalRowWriter extends RowWriter {
   #given: string[] = []
   #checkedBy: Execution | undefined
 
-  constructor(options: WriterOptions, store: string) {
+  constructor(options: WriterOptions, store: string, query?: Query) {
     super(options)
     const table = options.access.descriptor
     this.#store = store
+    this.#joins = query !== undefined && query.command !== 'insert' && query.from.length > 1
+    this.#serializer = new RowSerializer(options.access.types, true)
     this.#merging = isMerging(table)
     this.#restoring = pendingKey(table) !== undefined
     this.#key = keyColumn(table)
@@ -73,12 +80,11 @@ export class LocalRowWriter extends RowWriter {
     })
   }
 
-  override complete(x: Execution, values: Value[]): void {
+  override complete(x: Execution, values: Value[], before?: readonly Value[]): void {
     const at = this.#key.number - 1
     if (!this.#merging && typeof values[at] === 'string') values[at] = formatUlid(parseUlid(values[at]))
-    // A counter begins at nothing, and a set with no elements, wherever a row is begun.
     for (const { column, kind } of this.#counted)
-      if (kind === 'counter' && (values[column.number - 1] ?? null) === null) values[column.number - 1] = 0
+      if (kind === 'counter') fillCounter(this.options.access.descriptor, column.number, values, before)
     try {
       super.complete(x, values)
     } catch (error) {
@@ -92,7 +98,7 @@ export class LocalRowWriter extends RowWriter {
   /** The text of the key. */
   override keyOf(x: Execution, values: readonly Value[]): Uint8Array {
     const text = this.#keyType.format(values[this.#key.number - 1], portableContext(x.types))
-    if (text.length <= longestRowKey) return encoder.encode(text)
+    if (text.length <= longestRowKey) return Buffer.from(text)
     throw new DbError('program_limit_exceeded', `a key of ${text.length} characters is too long for a local table`, {
       hint: `Use at most ${longestRowKey} characters.`,
     })
@@ -109,41 +115,58 @@ export class LocalRowWriter extends RowWriter {
     _only: ReadonlySet<number> | undefined,
   ): Writing<ConflictingRow | undefined> {
     this.#looksUp = true
-    requireLocal(x).writes.requireReadable(this.#store)
+    yield* this.#spillIfFull(x)
     const taken = yield* this.#taken(x, [decoder.decode(key), ...(yield* this.#equalKeys(x, values))])
-    return taken.length === 0 ? undefined : { key: encoder.encode(taken[0]), index: this.options.access.primary }
+    return taken.length === 0 ? undefined : { key: Buffer.from(taken[0]), index: this.options.access.primary }
   }
 
   override *conflictingValues(x: Execution, key: Uint8Array): Writing<Value[] | undefined> {
     const local = requireLocal(x)
     local.checkReading(x.tx, this.#table)
-    const own = local.writes.find(this.#store, decoder.decode(key))
+    const own = yield* this.#ownWrite(x, decoder.decode(key))
     return own === undefined ? this.#rows(x).values(this.#found!) : [...own.values!]
   }
 
   override *insert(x: Execution, values: readonly Value[], key: Uint8Array): Generator<Step, void, void> {
     const text = decoder.decode(key)
     const local = requireLocal(x)
-    const { writes, tables } = local
-    const own = writes.find(this.#store, text)
-    if (own?.values !== undefined || writes.hasSpilled(this.#store, text)) throw this.#duplicate(text)
+    const { tables } = local
+    const isFresh = tables.newestKey === text && local.generatedKey !== text
+    if (isFresh) local.generatedKey = text
+    const own = isFresh ? undefined : yield* this.#ownWrite(x, text)
+    if (own?.values !== undefined) throw this.#duplicate(text)
     // Events outlast their tables: a restore on the same cluster finds its rows in place.
     if (this.#restoring && tables.countOf(this.#store) !== 0 && (yield* this.#taken(x, [text])).length > 0) return
     if (this.#hasSpellings(x) && (yield* this.#taken(x, yield* this.#equalKeys(x, values, text))).length > 0)
       throw this.#duplicate(text)
-    if (own === undefined && !this.#looksUp && tables.newestKey !== text) this.#lookUp(x, text, values)
-    this.put(x, values, key, own === undefined && !this.#looksUp && !this.#spelled)
-    if (!local.shouldSpill) return
+    if (own === undefined && !this.#looksUp && !isFresh) this.#lookUp(x, text, values)
+    this.put(x, values, key)
+    yield* this.#spillIfFull(x)
+  }
+
+  *#spillIfFull(x: Execution): Writing {
+    const { writes } = requireLocal(x)
+    if (!writes.shouldSpill) return
     const given = this.#checkedBy === x ? this.#given.splice(0) : []
     const [taken] = yield* this.#inStore(x, given)
     if (taken !== undefined) throw this.#duplicate(taken)
-    yield* spill(x, tables, writes.takeRun(given.length > 0))
+    yield* awaited(x, writes.spill())
+  }
+
+  /** Returns the transaction's newest write of a row. */
+  *#ownWrite(x: Execution, key: string): Writing<LocalWrite | undefined> {
+    const { writes } = requireLocal(x)
+    writes.track(this.#store)
+    const indexing = writes.catchUp(this.#store)
+    if (indexing !== undefined) yield* awaited(x, indexing)
+    if (writes.lastStatement(this.#store, key) === undefined) return undefined
+    return (yield* awaited(x, writes.load(this.#store, [key], Number.POSITIVE_INFINITY))).get(key)!.at(-1)
   }
 
   /** Writes the row, unchecked. */
-  override put(x: Execution, values: readonly Value[], key: Uint8Array, maySpill = false): void {
+  override put(x: Execution, values: readonly Value[], key: Uint8Array): void {
     const what = this.#merging ? this.#inserted(x, values) : this.#rows(x).encode(values)
-    this.#write(x, decoder.decode(key), values, what, maySpill)
+    this.#write(x, decoder.decode(key), values, what)
   }
 
   override *update(
@@ -159,10 +182,12 @@ export class LocalRowWriter extends RowWriter {
       })
     }
     this.#write(x, text, values, this.#updated(x, before, values))
+    yield* this.#spillIfFull(x)
   }
 
   override *delete(x: Execution, key: Uint8Array): Writing {
     this.#write(x, decoder.decode(key), undefined, { kind: 'delete' })
+    yield* this.#spillIfFull(x)
   }
 
   /** What was changed elsewhere at the same time merges. */
@@ -171,7 +196,7 @@ export class LocalRowWriter extends RowWriter {
   }
 
   override wrote(x: Execution, key: Uint8Array): boolean {
-    return requireLocal(x).writes.find(this.#store, decoder.decode(key))?.statement === x.tx.statement
+    return requireLocal(x).writes.lastStatement(this.#store, decoder.decode(key)) === x.tx.statement
   }
 
   get #table(): string {
@@ -185,19 +210,19 @@ export class LocalRowWriter extends RowWriter {
     return this.#json
   }
 
-  #write(
-    x: Execution,
-    key: string,
-    values: readonly Value[] | undefined,
-    what: Uint8Array | RowStep,
-    maySpill = false,
-  ): void {
-    const { statement } = x.tx
-    const kept = values && [...values]
-    requireLocal(x).writes.add(
-      { store: this.#store, key, statement, values: kept, what, isConditional: this.#looksUp },
-      maySpill,
-    )
+  #write(x: Execution, key: string, values: readonly Value[] | undefined, what: Uint8Array | RowStep): void {
+    const { writes } = requireLocal(x)
+    if (this.#joins) writes.track(this.#store)
+    writes.add({
+      table: this.#store,
+      key,
+      statement: x.tx.statement,
+      position: writes.length,
+      serializer: this.#serializer,
+      values: values && [...values],
+      what,
+      isConditional: this.#looksUp,
+    })
   }
 
   /** One look-up for all keys that the statement gives. */
@@ -236,8 +261,8 @@ export class LocalRowWriter extends RowWriter {
   }
 
   *#taken(x: Execution, keys: readonly string[]): Writing<string[]> {
-    const { writes } = requireLocal(x)
-    const own = new Map(keys.map((k) => [k, writes.find(this.#store, k)]))
+    const own = new Map<string, LocalWrite | undefined>()
+    for (const key of keys) own.set(key, yield* this.#ownWrite(x, key))
     const mine = keys.filter((k) => own.get(k)?.values !== undefined)
     const others = keys.filter((k) => own.get(k) === undefined)
     return [...mine, ...(yield* this.#inStore(x, others))]

@@ -5,7 +5,7 @@
  *
  * Not here: where pages come from (row-source.ts).
  */
-import { DbError, END, probe, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
 import type { Condition } from '../../sql/execute/operators/basic.ts'
@@ -16,6 +16,7 @@ import type { LocalSession } from './local-session.ts'
 import { requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
 import type { OpenTable } from './local-tables.ts'
+import type { LocalWrites } from './local-writes.ts'
 import { RowJson } from './row-json.ts'
 import { eventPages, type FoundRow, groupPages, mergedPages, type RowPages, rowsByKey } from './row-source.ts'
 
@@ -55,6 +56,34 @@ function storedText(
   }
 }
 
+type ScanRow = FoundRow | { readonly key: string; readonly values: readonly Value[] }
+type ScanPages = () => Promise<ScanRow[] | undefined>
+
+/** Replaces the rows that earlier statements wrote, and appends those of `keys` that no page had. */
+function withOwnRows(
+  pages: RowPages,
+  writes: LocalWrites,
+  store: string,
+  statement: number,
+  keys: Set<string>,
+): ScanPages {
+  let rest: string[] | undefined
+  return async () => {
+    const page = rest === undefined ? await pages() : undefined
+    const wanted = page?.map(({ key }) => key) ?? (rest ??= [...keys]).splice(0, knobs.localPageRows)
+    if (page === undefined && wanted.length === 0) return undefined
+    const own = await writes.load(
+      store,
+      wanted.filter((key) => keys.delete(key)),
+      statement,
+    )
+    return wanted.flatMap((key, i): ScanRow | [] => {
+      const write = own.get(key)?.at(-1)
+      return (write === undefined ? page?.[i] : write.values && { key, values: write.values }) ?? []
+    })
+  }
+}
+
 export class LocalScan extends Operator {
   readonly options: LocalScanOptions
   readonly #columns: number[]
@@ -62,12 +91,9 @@ export class LocalScan extends Operator {
   #json: RowJson | undefined
   /** Identifies the session that `#json` serves. */
   #jsonTypes: Execution['types'] | undefined
-  #pages: RowPages | undefined
-  #page: readonly FoundRow[] = []
+  #pages: ScanPages | undefined
+  #page: readonly ScanRow[] = []
   #at = 0
-  /** Own rows that are to come: by key. */
-  #own = new Map<string, readonly Value[] | undefined>()
-  #ownRows: Iterator<readonly [string, readonly Value[] | undefined]> | undefined
   #pending: Promise<void> | undefined
   #error: { readonly value: unknown } | undefined
   /** After a suspended condition: the same row is tested again. */
@@ -100,7 +126,6 @@ export class LocalScan extends Operator {
     const { table, store, keys, key } = this.options
     const local = requireLocal(x)
     local.checkReading(x.tx, table.name)
-    local.writes.requireReadable(store, x.tx.statement)
     if (this.#jsonTypes !== x.types) this.#json = undefined
     this.#jsonTypes = x.types
     this.#json ??= new RowJson(table, x.types, key?.column)
@@ -109,17 +134,9 @@ export class LocalScan extends Operator {
     const texts = wanted && [...new Set(wanted.flatMap((v) => storedText(key!, v, plain)))]
     const ranges = this.options.index?.ranges(x)
     this.#started = true
-    this.#own.clear()
-    if (texts === undefined) for (const w of local.writes.rows(store, x.tx.statement)) this.#own.set(w.key, w.values)
-    else {
-      for (const text of texts) {
-        const own = local.writes.find(store, text, x.tx.statement)
-        if (own !== undefined) this.#own.set(text, own.values)
-      }
-    }
+    local.writes.noteScan(store)
     this.#page = []
     this.#at = 0
-    this.#ownRows = undefined
     this.#held = false
     this.#error = undefined
     this.#pages = undefined
@@ -129,7 +146,7 @@ export class LocalScan extends Operator {
 
   async #begin(local: LocalSession, x: Execution, given?: readonly string[], ranges?: TermRange[]): Promise<void> {
     const { table: relation, store, index: search } = this.options
-    const { reads } = x.session
+    const [{ reads }, { statement }, { writes }] = [x.session, x.tx, local]
     const isView = isContinuousView(relation)
     const table: OpenTable = await (isView ? local.openView(relation) : local.tables.open(store, this.#merging))
     const bound = local.boundOf(x.tx, table)
@@ -137,9 +154,12 @@ export class LocalScan extends Operator {
     const index = search && local.indexes.usable(table, search.index.storage, search.definition)
     const keys = index ? await index.candidates(ranges!, bound) : given
     if (index && keys) probe('localIndexSearched')
-    if (isView) this.#pages = groupPages(table, store, bound)
-    else if (keys !== undefined) this.#pages = rowsByKey(table, keys, bound)
-    else this.#pages = this.#merging ? mergedPages(table, bound) : eventPages(table, bound)
+    let pages: RowPages
+    if (isView) pages = groupPages(table, store, bound)
+    else if (keys !== undefined) pages = rowsByKey(table, keys, bound)
+    else pages = this.#merging ? mergedPages(table, bound) : eventPages(table, bound)
+    const own = writes.length === 0 ? [] : (given ?? (await writes.keys(store, statement)))
+    this.#pages = own.length === 0 ? pages : withOwnRows(pages, writes, store, statement, new Set(own))
   }
 
   #read(x: Execution, work: Promise<void>): void {
@@ -188,31 +208,20 @@ export class LocalScan extends Operator {
       }
       if (this.#error !== undefined) throw this.#error.value
       if (this.#at < this.#page.length) {
-        const { key, row } = this.#page[this.#at++]
-        if (this.#own.has(key)) {
-          const own = this.#own.get(key)
-          this.#own.delete(key)
-          if (own === undefined) continue
-          return this.#show(x, key, own)
-        }
+        const found = this.#page[this.#at++]
+        if ('values' in found) return this.#show(x, found.key, found.values)
+        const { key, row } = found
         this.#json!.decode(row, this.#columns, this.#values)
         const own = this.options.key
         if (own !== undefined) this.#values[own.column.number - 1] = own.type.parse(key, -1, x.types)
         return this.#show(x, key, this.#values)
       }
-      if (this.#pages !== undefined) {
-        this.#read(x, this.#nextPage(this.#pages))
-        continue
-      }
-      this.#ownRows ??= this.#own.entries()
-      const own = this.#ownRows.next()
-      if (own.done) return END
-      const [key, values] = own.value
-      if (values !== undefined) return this.#show(x, key, values)
+      if (this.#pages === undefined) return END
+      this.#read(x, this.#nextPage(this.#pages))
     }
   }
 
-  async #nextPage(pages: RowPages): Promise<void> {
+  async #nextPage(pages: ScanPages): Promise<void> {
     const page = await pages()
     if (page === undefined) this.#pages = undefined
     this.#page = page ?? []
@@ -233,7 +242,6 @@ export class LocalScan extends Operator {
     this.#pending = undefined
     this.#pages = undefined
     this.#page = []
-    this.#own.clear()
   }
 
   describe(): NodeDescription {

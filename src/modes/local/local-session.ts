@@ -7,7 +7,7 @@
  *
  * Not here: the commit (local-commit.ts), scans.
  */
-import { DbError, END, knobs, type Step } from '../../base/index.ts'
+import { DbError, END, type Step } from '../../base/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import { findParticipant, type TransactionParticipant } from '../../sql/execute/participant.ts'
@@ -32,6 +32,8 @@ export class LocalSession implements TransactionParticipant {
   #commit: LocalCommit | undefined
   /** Rows of bridged tables come from events: they are not published again. */
   applies = false
+  /** The last key that was inserted right after ulid() made it. */
+  generatedKey = ''
 
   constructor({ tables, views, indexes }: Pick<LocalSession, 'tables' | 'views' | 'indexes'>, session: QueryContext) {
     this.writes = new LocalWrites(session)
@@ -48,14 +50,6 @@ export class LocalSession implements TransactionParticipant {
       detail: 'Local tables are not ordered with other transactions.',
       hint: 'Use REPEATABLE READ, or read it in a separate transaction.',
     })
-  }
-
-  /** Whether an insert should move its rows to the outbox, which the transaction can keep on disk. */
-  get shouldSpill(): boolean {
-    const { run, spills, bytes } = this.writes
-    if (run.bytes < knobs.localSpillBytes) return false
-    const { memory, store } = this.#session.database
-    return spills.length > 0 || bytes > memory.sessions.limit / (store.budget?.isExplicit ? 3 : 1)
   }
 
   /** The event database of a continuous view. */
@@ -81,7 +75,7 @@ export class LocalSession implements TransactionParticipant {
 
   /** Whether `prepare` has anything to do. */
   hasWork(tx: Transaction): boolean {
-    return this.writes.mark > 0 || writesBridged(this.#session, tx)
+    return this.writes.length > 0 || writesBridged(this.#session, tx)
   }
 
   /** Before the transaction commits; see LocalCommit. */
@@ -89,7 +83,7 @@ export class LocalSession implements TransactionParticipant {
     if (tx.ended) return END
     if (this.#commit === undefined) {
       const publishes = !this.applies && writesBridged(this.#session, tx)
-      if (this.writes.mark === 0 && !publishes) return END
+      if (this.writes.length === 0 && !publishes) return END
       const { catalog, tables, types } = this.#session
       const publisher = publishes ? { catalog, tables, types, restored: this.restored } : undefined
       this.#commit = new LocalCommit(this.tables, this.writes, tx, publisher)
@@ -103,11 +97,11 @@ export class LocalSession implements TransactionParticipant {
   }
 
   savepoint(): number {
-    return this.writes.mark
+    return this.writes.length
   }
 
   rollbackTo(mark: number): void {
-    this.writes.rollbackTo(mark)
+    this.writes.truncate(mark)
   }
 
   end(): void {

@@ -1,51 +1,49 @@
 /**
- * Optimistic validation for row security. A write is stamped at its commit, so it would reach a row that has passed to another
- * tenant since the statement's check. The commit therefore reads the cells that the policies have tested once more.
+ * Row security without coordination (docs/decisions/quorum-row-security.md).
+ *
+ * A table's owner columns are those outside the key that decide who may change a row. Only an INSERT sets them. A secured
+ * role's write carries the values that its policies tested as a guard, and applies only to an insert with those values.
  */
-import { DbError } from '../../base/index.ts'
-import { keyName } from '../../replication/quorum/index.ts'
-import type { Value } from '../../sql/types/type.ts'
+import { DbError, sameBytes, type Timestamp } from '../../base/index.ts'
+import { cellsIn, guarded, hasCells, keyName, type Mutation } from '../../replication/quorum/index.ts'
 import type { QuorumSession } from './quorum-session.ts'
+import type { QuorumWrite } from './quorum-writes.ts'
 import type { RowCodec } from './row-codec.ts'
 import { RowReader } from './row-reader.ts'
 
-export interface PolicyGuard {
-  /** The position of its mutation in the write buffer. */
-  readonly position: number
-  readonly key: Uint8Array
-  readonly codec: RowCodec
-  readonly columns: readonly number[]
-  readonly tested: string
+/** Belongs to one transaction. */
+export class PolicyGuards {
+  /** By storage id. */
+  readonly codecs = new Map<number, RowCodec>()
+  /** The newest insert of each table whose row got its owner later, by a migration or before the policy existed. */
+  readonly #amended = new Map<number, Timestamp>()
+
+  /** Throws serialization_failure for a write whose guard already fails. */
+  async validate(session: QuorumSession, writes: readonly QuorumWrite[], nowMicros: number): Promise<void> {
+    const secured = writes.filter(({ tested }) => tested.length > 0)
+    for (const [table, group] of Map.groupBy(secured, (write) => write.table)) {
+      const codec = this.codecs.get(table)!
+      const byKey = Map.groupBy(group, ({ key }) => key)
+      const keys = Array.from(byKey.values(), ([{ mutation }]) => mutation.key)
+      for await (const { rows } of new RowReader(session, codec.table, -1, nowMicros, 'quorum').byKeys(keys))
+        for (const { key, record } of rows)
+          for (const { tested, testedStored } of byKey.get(keyName(key))!) {
+            const isSame = sameBytes(tested, codec.cells(codec.values(record), [...cellsIn(tested).keys()]))
+            if (!isSame && testedStored) throw changedOwner(codec.table.descriptor.name)
+            if (isSame && !hasCells(record, tested))
+              this.#amended.set(table, Math.max(record.timestamp, this.#amended.get(table) ?? 0))
+          }
+    }
+  }
+
+  /** Call it once all writes are validated. */
+  mutationOf({ table, mutation, tested }: QuorumWrite): Mutation {
+    return tested.length === 0 ? mutation : guarded(mutation, tested, this.#amended.get(table) ?? 0)
+  }
 }
 
-export function testedCells(codec: RowCodec, columns: readonly number[], values: readonly Value[]): string {
-  return JSON.stringify(
-    columns.map((column) =>
-      (values[column - 1] ?? null) === null ? null : keyName(codec.cell(column, values[column - 1])),
-    ),
-  )
-}
-
-/** Throws serialization_failure. A row's later writes have tested the transaction's own values, so only its first counts. */
-export async function validateGuards(
-  session: QuorumSession,
-  guards: readonly PolicyGuard[],
-  nowMicros: number,
-): Promise<void> {
-  const first = new Map(guards.toReversed().map((guard) => [keyName(guard.key), guard]))
-  for (const [table, group] of Map.groupBy(first.values(), ({ codec }) => codec.table))
-    for await (const { rows } of new RowReader(session, table, -1, nowMicros, 'quorum').byKeys(
-      group.map(({ key }) => key),
-    ))
-      for (const { key, record } of rows) {
-        const { codec, columns, tested } = first.get(keyName(key))!
-        if (testedCells(codec, columns, codec.values(record)) !== tested)
-          throw new DbError(
-            'serialization_failure',
-            `a row of "${table.descriptor.name}" has changed since its row-level security check`,
-            {
-              hint: 'The transaction might succeed if retried.',
-            },
-          )
-      }
+function changedOwner(table: string): DbError {
+  return new DbError('serialization_failure', `a row of "${table}" has changed since its row-level security check`, {
+    hint: 'The transaction might succeed if retried.',
+  })
 }

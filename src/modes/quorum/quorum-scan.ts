@@ -151,7 +151,7 @@ export class QuorumScan extends Operator {
     const reader = new RowReader(session, codec.table, x.tx.statement, x.session.clock.wallMicros())
     const wanted = Math.max(16, this.rowGoal)
     this.#reader = reader
-    session.scans.set(storage, (session.scans.get(storage) ?? 0) + 1)
+    session.writes.noteScan(storage)
     if (deletes || kind === 'token' || kind === 'index') requireRealRun(x)
     if (deletes) session.rangeDelete = { statement: x.tx.statement, table: storage }
     if (kind === 'key') {

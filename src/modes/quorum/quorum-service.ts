@@ -10,7 +10,7 @@ import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { modeChangeKind } from '../../sql/methods/table-mover.ts'
 import { restoreKind } from '../../sql/methods/table-restorer.ts'
 import type { SqlQuorum } from '../../sql/ports/quorum.ts'
-import type { CallContext, PreparedStatements } from '../../sql/session/contexts.ts'
+import type { CallContext, PreparedStatements, QueryContext } from '../../sql/session/contexts.ts'
 import type { Database } from '../../sql/session/database/database.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
 import { plainContext, type TypeContext } from '../../sql/types/type.ts'
@@ -54,7 +54,7 @@ export class QuorumService implements DatabaseService {
     this.#refresh()
   }
 
-  participant(session: CallContext & PreparedStatements): QuorumSession {
+  participant(session: CallContext & PreparedStatements & Pick<QueryContext, 'spill'>): QuorumSession {
     return new QuorumSession(this.quorum, session)
   }
 

@@ -5,54 +5,59 @@
  *   other writes as well     prepare: add outbox entries ─► the transaction commits ─► commit: deliver them
  */
 
-import { DbError, END, knobs, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, type Step, type Timestamp } from '../../base/index.ts'
 import { lifetimeMicros } from '../../models/ttl/time-to-live.ts'
-import { type Consistency, type Mutation, replicasOf } from '../../replication/quorum/index.ts'
+import {
+  type Consistency,
+  keyName,
+  type Mutation,
+  noBytes,
+  replicasOf,
+  tableOf,
+} from '../../replication/quorum/index.ts'
 import { awaited } from '../../sql/execute/awaited.ts'
 import type { Execution } from '../../sql/execute/execution.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import { findParticipant, type Participating, type TransactionParticipant } from '../../sql/execute/participant.ts'
 import type { SqlQuorum } from '../../sql/ports/quorum.ts'
-import type { CallContext, PreparedStatements } from '../../sql/session/contexts.ts'
+import type { CallContext, PreparedStatements, QueryContext } from '../../sql/session/contexts.ts'
 import {
   type MutationRun,
   type OutboxEntry,
   type OwnedTransaction,
-  putOutbox,
+  outboxEntries,
   type Transaction,
 } from '../../transaction/index.ts'
-import { type PolicyGuard, validateGuards } from './policy-guards.ts'
-import { WriteBuffer } from './write-buffer.ts'
-
-/** An INSERT outside a transaction block sends its mutations whenever they reach this size. */
-const flushBytes = 32 * 1024 * 1024
+import { WriteBuffer } from '../write-buffer.ts'
+import type { PolicyGuards } from './policy-guards.ts'
+import { type QuorumWrite, quorumWriteCodec } from './quorum-writes.ts'
 
 export class QuorumSession implements TransactionParticipant {
   readonly quorum: SqlQuorum
-  readonly writes = new WriteBuffer()
+  readonly writes: WriteBuffer<QuorumWrite>
   blocker: { ready(): Promise<void> } | undefined
   /** The newest timestamp that the session has read or written. Its writes get later ones. */
   seen: Timestamp = 0
   /** The newest base and the oldest open counter shard among the rows that the transaction has read. */
   newestBase: Timestamp = 0
   oldestShard: Timestamp = 0
-  /** The number of the transaction's scans, by storage id. */
-  readonly scans = new Map<number, number>()
   /** The expiry of each row that it has read with many renewals, by key name. */
   readonly busyRows = new Map<string, number>()
-  readonly guards: PolicyGuard[] = []
+  guards: PolicyGuards | undefined
   /** A DELETE whose scan has written tombstones for its whole key ranges. */
   rangeDelete: { readonly statement: number; readonly table: number } | undefined
   readonly #session: CallContext & PreparedStatements
-  #reserved = 0
   #ttl: readonly [text: string, micros: number | undefined] = ['', undefined]
-  #outbox: OutboxEntry[] | undefined
+  #outbox: AsyncIterable<OutboxEntry> | undefined
+  /** The commit's running step, which reads the buffer. */
+  #work: Promise<void> | undefined
   #preparing: Writing | undefined
   #delivering: Writing | undefined
 
-  constructor(quorum: SqlQuorum, session: CallContext & PreparedStatements) {
+  constructor(quorum: SqlQuorum, session: CallContext & PreparedStatements & Pick<QueryContext, 'spill'>) {
     this.quorum = quorum
     this.#session = session
+    this.writes = new WriteBuffer(session, quorumWriteCodec)
   }
 
   get level(): Consistency {
@@ -70,59 +75,29 @@ export class QuorumSession implements TransactionParticipant {
     return this.#ttl[1]
   }
 
-  /** Throws program_limit_exceeded or out_of_memory when the buffer is full. */
-  add(x: Execution, mutation: Mutation): void {
-    const limit = this.#session.database.io.tasks.heapBytes / 4
-    if (this.writes.bytes > limit)
-      throw new DbError(
-        'program_limit_exceeded',
-        `the transaction's writes to quorum tables exceed ${Math.floor(limit / 2 ** 20)} MiB of memory`,
-        {
-          hint: 'Write in smaller transactions. Outside a transaction block, a statement on one table has no limit.',
-        },
-      )
-    const missing = this.writes.bytes - this.#reserved
-    if (missing > knobs.memoryQuantumBytes) {
-      this.#session.memory.reserve(missing)
-      this.#reserved += missing
-    }
-    this.writes.add(mutation, x.tx.statement, this.level)
+  /** Throws out_of_memory. */
+  add(x: Execution, mutation: Mutation, tested: Uint8Array = noBytes): void {
+    const { writes, level } = this
+    const [table, key] = [tableOf(mutation.key), keyName(mutation.key)]
+    const testedStored = tested.length > 0 && writes.lastStatement(table, key) === undefined
+    writes.add({
+      table,
+      key,
+      position: writes.length,
+      mutation,
+      statement: x.tx.statement,
+      level,
+      tested,
+      testedStored,
+    })
   }
-
-  #truncate(length: number): void {
-    this.writes.truncate(length)
-    while (this.guards.length > 0 && this.guards.at(-1)!.position >= length) this.guards.pop()
-    if (this.#reserved <= this.writes.bytes) return
-    this.#session.memory.release(this.#reserved - this.writes.bytes)
-    this.#reserved = this.writes.bytes
-  }
-
-  /** Returns whether a bulk write should send its rows now. No scan but its `own`, which has passed them, may read them back. */
-  shouldFlush(x: Execution, table: number, own: number): boolean {
-    // An UPDATE or DELETE stays all or nothing for as long as memory allows.
-    const share = this.#session.database.memory.sessions.limit / 3
-    return (
-      this.writes.bytes > (own === 0 ? Math.min(flushBytes, share) : share) &&
-      !this.#session.block.outlastsCommand &&
-      (this.scans.get(table) ?? 0) === own &&
-      !this.#writesElsewhere(x.tx)
-    )
-  }
-
-  *flush(x: Execution): Writing {
-    this.#session.repetition.forbid()
-    yield* awaited(x, this.#send(this.writes.runs()))
-    this.#truncate(0)
-    this.#flushed = true
-  }
-  #flushed = false
 
   savepoint(): number {
     return this.writes.length
   }
 
   rollbackTo(mark: number): void {
-    this.#truncate(mark)
+    this.writes.truncate(mark)
     this.rangeDelete = undefined
   }
 
@@ -132,22 +107,24 @@ export class QuorumSession implements TransactionParticipant {
 
   prepare(tx: OwnedTransaction): Step {
     if (this.writes.length === 0 || tx.ended) return END
-    this.#preparing ??= awaited(this, this.#writesElsewhere(tx) ? this.#stage(tx) : this.#send(this.writes.runs()))
+    this.#preparing ??= awaited(this, (this.#work = this.#writesElsewhere(tx) ? this.#stage(tx) : this.#send()))
     return this.#preparing.next().value ?? END
   }
 
   commit(): Step {
     if (this.#outbox === undefined) return END
-    this.#delivering ??= awaited(this, this.#deliver(this.#outbox, this.#session.block.tx!.commitTimestamp))
+    this.#delivering ??= awaited(
+      this,
+      (this.#work = this.#deliver(this.#outbox, this.#session.block.tx!.commitTimestamp)),
+    )
     return this.#delivering.next().value ?? END
   }
 
   end(): void {
-    this.#truncate(0)
-    if (this.scans.size > 0) this.scans.clear()
+    this.writes.clear(this.#work)
     if (this.busyRows.size > 0) this.busyRows.clear()
     this.newestBase = this.oldestShard = 0
-    this.#flushed = false
+    this.guards = this.#work = undefined
     this.rangeDelete = this.blocker = this.#outbox = this.#preparing = this.#delivering = undefined
   }
 
@@ -155,22 +132,28 @@ export class QuorumSession implements TransactionParticipant {
     return !tx.overlay.empty || this.#session.participants.some((other) => other !== this && other.hasWork(tx))
   }
 
-  /** Throws, before anything is written, unless the live replicas can meet every level and the guards hold. */
-  async #checkAvailable(runs: readonly MutationRun[]): Promise<void> {
-    const { node } = this.quorum
-    if (this.guards.length > 0) await validateGuards(this, this.guards, this.#session.clock.wallMicros())
-    for (const { mutations, level } of runs) {
-      for (const { key } of mutations)
-        if (node.replica.ring(replicasOf(key)) === undefined) await this.quorum.loadRing(replicasOf(key))
-      node.writes.checkAvailable(mutations, level)
+  /** Returns a reader of the mutations. Throws, before anything is written, unless every level can be met and the guards hold. */
+  async #validated(): Promise<() => AsyncIterable<MutationRun>> {
+    const [{ node }, { guards }, batches] = [this.quorum, this, this.writes.batches()]
+    for (const read of batches) {
+      const writes = await read()
+      if (guards !== undefined) await guards.validate(this, writes, this.#session.clock.wallMicros())
+      for (const { mutations, level } of runsOf(writes)) {
+        for (const { key } of mutations)
+          if (node.replica.ring(replicasOf(key)) === undefined) await this.quorum.loadRing(replicasOf(key))
+        node.writes.checkAvailable(mutations, level)
+      }
+    }
+    return async function* () {
+      for (const read of batches) yield* runsOf(await read(), guards)
     }
   }
 
-  async #send(runs: readonly MutationRun[]): Promise<void> {
-    let written = this.#flushed
+  async #send(): Promise<void> {
+    const runs = await this.#validated()
+    let written = false
     try {
-      await this.#checkAvailable(runs)
-      for (const { mutations, level } of runs) {
+      for await (const { mutations, level } of runs()) {
         this.seen = await this.quorum.node.writes.write(mutations, level, this.seen)
         written = true
       }
@@ -184,14 +167,21 @@ export class QuorumSession implements TransactionParticipant {
   }
 
   async #stage(tx: OwnedTransaction): Promise<void> {
-    const runs = this.writes.runs()
-    await this.#checkAvailable(runs)
-    if (!tx.ended) this.#outbox = putOutbox(tx, runs, Math.max(this.seen, this.quorum.node.clock.next()))
+    const runs = await this.#validated()
+    if (tx.ended) return
+    const seen = Math.max(this.seen, this.quorum.node.clock.next())
+    for await (const { key, value } of outboxEntries(tx.id, runs(), seen)) {
+      if (tx.ended) return
+      tx.put(key, value)
+      await tx.overlay.backlog
+    }
+    if (!tx.ended) this.#outbox = outboxEntries(tx.id, runs(), seen)
   }
 
-  async #deliver(entries: readonly OutboxEntry[], committed: Timestamp): Promise<void> {
+  async #deliver(entries: AsyncIterable<OutboxEntry>, committed: Timestamp): Promise<void> {
     try {
-      for (const entry of entries) this.seen = Math.max(this.seen, await this.quorum.outbox.deliver(entry, committed))
+      for await (const entry of entries)
+        this.seen = Math.max(this.seen, await this.quorum.outbox.deliver(entry, committed))
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       this.#session.notice(
@@ -201,6 +191,15 @@ export class QuorumSession implements TransactionParticipant {
       )
     }
   }
+}
+
+function runsOf(writes: readonly QuorumWrite[], guards?: PolicyGuards): MutationRun[] {
+  const runs: { level: Consistency; mutations: Mutation[] }[] = []
+  for (const write of writes) {
+    if (runs.at(-1)?.level !== write.level) runs.push({ level: write.level, mutations: [] })
+    runs.at(-1)!.mutations.push(guards?.mutationOf(write) ?? write.mutation)
+  }
+  return runs
 }
 
 export function quorumSession(session: Participating): QuorumSession {

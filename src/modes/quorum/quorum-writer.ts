@@ -9,8 +9,10 @@ import {
   insertion,
   keyName,
   type Mutation,
+  noBytes,
   type Part,
   renewal,
+  replacement,
   seed,
   update,
 } from '../../replication/quorum/index.ts'
@@ -19,9 +21,11 @@ import type { Execution } from '../../sql/execute/execution.ts'
 import type { ConflictingRow, WriterOptions, Writing } from '../../sql/execute/modify/row-writer.ts'
 import { type RacingUpdate, SeedingWriter } from '../../sql/execute/modify/seeding-writer.ts'
 import { isDry, requireRealRun } from '../../sql/execute/speculation.ts'
+import { ownerColumns } from '../../sql/plan/row-security.ts'
 import type { Query } from '../../sql/query.ts'
 import type { Value } from '../../sql/types/type.ts'
-import { testedCells } from './policy-guards.ts'
+import { fillCounter } from '../counters.ts'
+import { PolicyGuards } from './policy-guards.ts'
 import { PrefetchedLookups } from './prefetched-lookups.ts'
 import { quorumSession } from './quorum-session.ts'
 import { RowCodec } from './row-codec.ts'
@@ -31,16 +35,21 @@ import { keyUpdate, unsupported } from './statement-rules.ts'
 export class QuorumWriter extends SeedingWriter {
   readonly #codec: RowCodec
   #ttlMicros: number | undefined
-  /** The scans of the table that a statement has if it visits each row once; -1 if a join may repeat a row. */
-  readonly #ownScans: number
+  /** Whether a join may bring a row more than once. */
+  readonly #joins: boolean
+  /** The table's owner columns (policy-guards.ts), and those that the role's policies test. */
+  readonly #owners: readonly number[]
+  readonly #tested: readonly number[]
   /** The result of the last `findConflict`. */
   #found: Value[] | undefined
+  #foundExpires = false
 
   constructor(options: WriterOptions, query?: Query) {
     super({ ...options, indexes: [], unordered: [] })
     this.#codec = new RowCodec(options.access)
-    const changes = query?.command === 'update' || query?.command === 'delete'
-    this.#ownScans = !changes ? 0 : query.from.length === 1 ? 1 : -1
+    this.#joins = query !== undefined && query.command !== 'insert' && query.from.length > 1
+    this.#owners = ownerColumns(options.access.descriptor)
+    this.#tested = this.#owners.filter((column) => options.policyColumns?.includes(column))
   }
 
   override get locks(): boolean {
@@ -51,8 +60,8 @@ export class QuorumWriter extends SeedingWriter {
     return false
   }
 
-  override complete(x: Execution, values: Value[]): void {
-    for (const column of this.#codec.table.counters) values[column - 1] ??= 0
+  override complete(x: Execution, values: Value[], before?: readonly Value[]): void {
+    for (const column of this.#codec.table.counters) fillCounter(this.options.access.descriptor, column, values, before)
     super.complete(x, values)
   }
 
@@ -64,7 +73,10 @@ export class QuorumWriter extends SeedingWriter {
   }
 
   override wrote(x: Execution, key: Uint8Array): boolean {
-    return !this.#deletesRange(x) && quorumSession(x.session).writes.writtenBy(key, x.tx.statement)
+    return (
+      !this.#deletesRange(x) &&
+      quorumSession(x.session).writes.lastStatement(this.#storage, keyName(key)) === x.tx.statement
+    )
   }
 
   override *findConflict(
@@ -83,13 +95,18 @@ export class QuorumWriter extends SeedingWriter {
     const reader = new RowReader(session, this.#codec.table, Number.POSITIVE_INFINITY, x.session.clock.wallMicros())
     if (isDry(x) && !x.shared.has(this)) x.shared.set(this, new PrefetchedLookups(reader, false))
     const lookups = x.shared.get(this) as PrefetchedLookups | undefined
-    let rows = session.writes.has(key) ? undefined : lookups?.rows(x.tx, [key])
+    session.writes.track(this.#storage)
+    const indexing = isDry(x) ? undefined : session.writes.catchUp(this.#storage)
+    if (indexing !== undefined) yield* awaited(x, indexing)
+    let rows =
+      session.writes.lastStatement(this.#storage, keyName(key)) !== undefined ? undefined : lookups?.rows(x.tx, [key])
     if (rows === undefined) {
       requireRealRun(x)
       x.tx.run.requests++
       rows = (yield* awaited(x, reader.byKeys([key]).next())).value!.rows
     }
     this.#found = rows[0] && this.#codec.values(rows[0].record)
+    this.#foundExpires = rows[0]?.record.expires > 0
     return this.#found && { key, index: this.options.access.primary }
   }
 
@@ -98,7 +115,25 @@ export class QuorumWriter extends SeedingWriter {
   }
 
   override insert(x: Execution, values: readonly Value[], key: Uint8Array): Writing {
-    return this.#write(x, insertion(key, this.#codec.cells(values), this.#lifetime(x)), this.#found ?? values)
+    const [codec, cells, lifetime] = [this.#codec, this.#codec.cells(values), this.#lifetime(x)]
+    if (this.#tested.length === 0) return this.#write(x, insertion(key, cells, lifetime), values)
+    const found = this.#found ?? values
+    if (
+      found === values ||
+      [...this.#owners, ...codec.table.counters].some((column) => this.#differs(column, found, values))
+    )
+      return this.#write(x, replacement(key, cells, lifetime), found)
+    // Replacements stay in the record until the floor passes them, but cells merge.
+    const columns = codec.table.descriptor.columns.flatMap(({ number, dropped }) => (dropped ? [] : number))
+    const parts = this.#changes(
+      x,
+      key,
+      found,
+      values,
+      columns,
+      lifetime > 0 || this.#foundExpires ? lifetime : undefined,
+    )
+    return this.#write(x, update(key, parts), found)
   }
 
   override put(x: Execution, values: readonly Value[], key: Uint8Array): void {
@@ -106,15 +141,16 @@ export class QuorumWriter extends SeedingWriter {
   }
 
   override seed(x: Execution, values: readonly Value[], key: Uint8Array, racing?: RacingUpdate): Writing {
-    const { counters } = this.#codec.table
-    // The racing row may be another tenant's.
-    const isGuarded = this.options.policyColumns !== undefined
-    if (isGuarded && racing?.columns.some((column) => counters.has(column)))
+    // The policies have tested the proposed row, and not the result of its racing update.
+    const unchecked = racing?.columns.find(
+      (column) => this.options.policyColumns?.includes(column) && this.#differs(column, values, racing.values),
+    )
+    if (unchecked !== undefined)
       throw unsupported(
-        `an upsert cannot start a counter of "${this.#name}", whose write policies read columns outside the primary key`,
-        'Put the tenant or owner in the primary key, or insert the row first.',
+        `an upsert of a new row of "${this.#name}" must give "${this.#nameOf(unchecked)}", which a write policy reads, its proposed value`,
+        'Assign the value of EXCLUDED, or insert the row first.',
       )
-    const parts = racing === undefined || isGuarded ? [] : this.#changes(x, key, values, racing.values, racing.columns)
+    const parts = racing === undefined ? [] : this.#changes(x, key, values, racing.values, racing.columns)
     return this.#write(x, update(key, [seed(this.#codec.cells(values), this.#lifetime(x)), ...parts]), values)
   }
 
@@ -134,21 +170,31 @@ export class QuorumWriter extends SeedingWriter {
     before: readonly Value[],
     values: readonly Value[],
     columns: readonly number[],
+    lifetime: number | undefined = quorumSession(x.session).ttlMicros,
   ): Part[] {
     const session = quorumSession(x.session)
     const codec = this.#codec
     const cells = columns.filter((column) => !codec.table.key.includes(column))
     if (cells.length < columns.length && !sameBytes(this.keyOf(x, values), key)) throw keyUpdate(this.#name)
-    const parts = cells.map((column) => {
+    const parts = cells.flatMap((column) => {
       const value = values[column - 1] ?? null
-      if (!codec.table.counters.has(column))
-        return assignment(column, value === null ? null : codec.cell(column, value))
-      return increment(column, BigInt(value) - BigInt(before[column - 1] ?? 0), session.newestBase, session.oldestShard)
+      if (codec.table.counters.has(column))
+        return increment(
+          column,
+          BigInt(value) - BigInt(before[column - 1] ?? 0),
+          session.newestBase,
+          session.oldestShard,
+        )
+      if (!this.#owners.includes(column)) return assignment(column, value === null ? null : codec.cell(column, value))
+      if (!this.#differs(column, before, values)) return []
+      throw unsupported(
+        `column "${this.#nameOf(column)}" of quorum table "${this.#name}" cannot be updated, because a policy uses it to decide who may change the row`,
+        'Replace the whole row with a plain INSERT, or use a consensus table.',
+      )
     })
-    const { ttlMicros: lifetime, busyRows } = session
     if (lifetime === undefined) return parts
     x.tx.store.versionGate.check('lattice.ttl in an update', since.quorumUpserts)
-    const expires = busyRows.get(keyName(key))
+    const expires = session.busyRows.get(keyName(key))
     if (expires === undefined) return [...parts, renewal(lifetime)]
     // Each renewal stays in the record until the floor passes it, so a busy row gets a tenth more and needs few.
     probe('renewalRounded')
@@ -163,25 +209,38 @@ export class QuorumWriter extends SeedingWriter {
   /** @param tested the row that the policies have allowed the statement to change */
   *#write(x: Execution, mutation: Mutation, tested: readonly Value[]): Writing {
     const session = quorumSession(x.session)
-    const { policyColumns: columns, access } = this.options
-    const [codec, { key }] = [this.#codec, mutation]
-    if (columns?.length && session.level !== 'quorum' && session.level !== 'all')
+    if (this.#joins) session.writes.track(this.#storage)
+    session.add(x, mutation, this.#tested.length === 0 ? noBytes : this.#guard(x, tested))
+    if (session.writes.shouldSpill) yield* awaited(x, session.writes.spill())
+  }
+
+  #guard(x: Execution, row: readonly Value[]): Uint8Array {
+    const session = quorumSession(x.session)
+    if (session.level !== 'quorum' && session.level !== 'all')
       throw unsupported(
         `the write policies of "${this.#name}" cannot be checked at consistency level ${session.level}`,
         'Use the level quorum, or put the tenant or owner in the primary key.',
       )
-    if (columns?.length)
-      session.guards.push({
-        position: session.writes.length,
-        key,
-        codec,
-        columns,
-        tested: testedCells(codec, columns, tested),
-      })
-    session.add(x, mutation)
-    if (!session.shouldFlush(x, access.descriptor.storage, this.#ownScans)) return
-    x.shared.delete(this)
-    yield* session.flush(x)
+    if (this.#tested.some((column) => this.#codec.table.counters.has(column)))
+      throw unsupported(
+        `a write policy of "${this.#name}" reads a counter, which needs coordination`,
+        'Keep counters out of its USING condition, or use a consensus table.',
+      )
+    session.guards ??= new PolicyGuards()
+    session.guards.codecs.set(this.#storage, this.#codec)
+    return this.#codec.cells(row, this.#tested)
+  }
+
+  #differs(column: number, a: readonly Value[], b: readonly Value[]): boolean {
+    return !sameBytes(this.#codec.cells(a, [column]), this.#codec.cells(b, [column]))
+  }
+
+  #nameOf(column: number): string {
+    return this.options.access.descriptor.columns[column - 1].name
+  }
+
+  get #storage(): number {
+    return this.options.access.descriptor.storage
   }
 
   #lifetime(x: Execution): number {
@@ -196,6 +255,6 @@ export class QuorumWriter extends SeedingWriter {
 
   #deletesRange(x: Execution): boolean {
     const { rangeDelete } = quorumSession(x.session)
-    return rangeDelete?.statement === x.tx.statement && rangeDelete.table === this.options.access.descriptor.storage
+    return rangeDelete?.statement === x.tx.statement && rangeDelete.table === this.#storage
   }
 }

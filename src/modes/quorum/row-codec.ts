@@ -95,10 +95,10 @@ export class RowCodec {
       throw this.#tooLarge(`column "${this.access.descriptor.columns[column - 1].name}"`, cell.length, maxCellBytes)
   }
 
-  cells(values: readonly Value[]): Uint8Array {
+  cells(values: readonly Value[], only?: readonly number[]): Uint8Array {
     out.reset()
     for (const { number, dropped } of this.access.descriptor.columns) {
-      if (dropped) continue
+      if (only === undefined ? dropped : !only.includes(number)) continue
       const value = values[number - 1] ?? null
       out.varint(number)
       if (value === null) out.u8(0)

@@ -24,9 +24,9 @@ import {
   shardPart,
   tableSpan,
 } from '../../replication/quorum/index.ts'
-import { compareKeys } from '../../storage/index.ts'
 import type { QuorumSession } from './quorum-session.ts'
 import type { QuorumTable } from './quorum-table.ts'
+import { type QuorumWrite, withWrites } from './quorum-writes.ts'
 
 export interface Row {
   readonly key: Uint8Array
@@ -42,6 +42,10 @@ export interface RowSpan {
 
 /** `last` spares the scan a wait for the end. */
 export type Pages = AsyncGenerator<{ readonly rows: Row[]; readonly last: boolean }, undefined, void>
+
+type OwnWrites = ReadonlyMap<string, readonly QuorumWrite[]> | undefined
+
+const keyOfName = (name: string): Uint8Array => new Uint8Array(Buffer.from(name, 'latin1'))
 
 export class RowReader {
   /** Counts the deleted and expired rows that were read. */
@@ -70,7 +74,7 @@ export class RowReader {
 
   /** Reads rows by key, in the given order. */
   async *byKeys(keys: readonly Uint8Array[], final = true): Pages {
-    const { quorum } = this.#session
+    const { quorum, writes } = this.#session
     if (quorum.node.replica.ring(this.#table.replicas) === undefined) await quorum.loadRing(this.#table.replicas)
     for (let at = 0; at < keys.length; ) {
       const wanted: Uint8Array[] = []
@@ -81,9 +85,10 @@ export class RowReader {
         wanted.push(key)
       }
       const records = await quorum.node.reads.get(wanted, this.#level)
+      const own = writes.length === 0 ? undefined : await this.#ownWrites(wanted)
       const rows: Row[] = []
       for (let i = 0; i < records.length; i++) {
-        this.#take(wanted[i], records[i], rows)
+        this.#take(wanted[i], records[i], own, rows)
         if (!isPartitionKey(wanted[i])) at++
       }
       yield { rows, last: final && at === keys.length }
@@ -96,8 +101,8 @@ export class RowReader {
     await quorum.loadRing(this.#table.replicas)
     let limit = Math.min(knobs.maxQuorumPageRows, wanted)
     for (const span of spans) {
-      const own = writes.keysIn(span, this.#statement)
-      if (reverse) own.reverse()
+      const ownKeys = writes.length === 0 ? [] : await this.#ownKeys(span)
+      if (!reverse) ownKeys.reverse()
       let { partition } = span
       for (
         let rest: RowSpan | undefined = span;
@@ -108,21 +113,25 @@ export class RowReader {
           { start: rest.start, end: rest.end, partition, reverse, limit },
           this.#level,
         )
-        const rows: Row[] = []
-        if (partition !== undefined) this.#take(partition, page.partition, rows)
-        for (const { key, record } of withOwnKeys(page.entries, own, reverse, page.rest === undefined))
-          this.#take(key, record, rows)
         rest = page.rest
+        let head: Entry | undefined = partition && { key: partition, record: page.partition }
+        for (const [entries, isEnd] of withOwnKeys(page.entries, ownKeys, reverse, rest === undefined)) {
+          const all: readonly Entry[] = head === undefined ? entries : [head, ...entries]
+          const own = writes.length === 0 ? undefined : await this.#ownWrites(all.map(({ key }) => key))
+          const rows: Row[] = []
+          for (const { key, record } of all) this.#take(key, record, own, rows)
+          head = undefined
+          yield { rows, last: isEnd && rest === undefined && span === spans[spans.length - 1] }
+        }
         // The next page may come from other replicas, whose purging is at another stage.
         if (rest !== undefined) partition = partitionKeyOf(page.entries[page.entries.length - 1].key)
-        yield { rows, last: rest === undefined && span === spans[spans.length - 1] }
       }
     }
   }
 
   /** Reads the candidates in spans of an index. While a replica is still building the index, it reads the whole table. */
   async *byIndex(spans: readonly RowSpan[], wanted: number): Pages {
-    const { quorum, writes } = this.#session
+    const { quorum } = this.#session
     const { replicas, descriptor } = this.#table
     const table = tableSpan(rowSpace, replicas, descriptor.storage)
     const seen = new Set<string>()
@@ -150,10 +159,30 @@ export class RowReader {
         yield { rows: rows.filter(({ key }) => !seen.has(keyName(key))), last }
       return
     }
-    yield* this.byKeys(writes.keysIn(table, this.#statement).filter((key) => !isPartitionKey(key) && isNew(key)))
+    for (const names = await this.#ownKeys(table); names.length > 0; ) {
+      const keys = names
+        .splice(-knobs.maxQuorumPageRows)
+        .filter((name) => !seen.has(name))
+        .map(keyOfName)
+      yield* this.byKeys(
+        keys.filter((key) => !isPartitionKey(key)),
+        false,
+      )
+    }
   }
 
-  #take(key: Uint8Array, bytes: Uint8Array, rows: Row[]): void {
+  /** Returns the names of the span's keys that earlier statements wrote, ascending. */
+  async #ownKeys(span: RowSpan): Promise<string[]> {
+    const [start, end] = [keyName(span.start), keyName(span.end)]
+    const names = await this.#session.writes.keys(this.#table.descriptor.storage, this.#statement)
+    return names.filter((name) => name >= start && name < end).sort()
+  }
+
+  #ownWrites(keys: readonly Uint8Array[]): Promise<OwnWrites> {
+    return this.#session.writes.load(this.#table.descriptor.storage, keys.map(keyName), this.#statement)
+  }
+
+  #take(key: Uint8Array, bytes: Uint8Array, own: OwnWrites, rows: Row[]): void {
     const session = this.#session
     const stored = decodeRecord(bytes)
     if (stored.timestamp > session.seen) session.seen = stored.timestamp
@@ -162,7 +191,7 @@ export class RowReader {
       if (kind === shardPart && (session.oldestShard === 0 || timestamp < session.oldestShard))
         session.oldestShard = timestamp
     }
-    const merged = session.writes.overlay(key, stored, this.#statement)
+    const merged = own?.size ? withWrites(stored, own.get(keyName(key)) ?? []) : stored
     if (isPartitionKey(key)) {
       this.#ranges = merged.parts
       return
@@ -179,17 +208,26 @@ export class RowReader {
   }
 }
 
-/** Merges into a page the keys that only the transaction has, and removes those up to the page's end from `own`. */
-function withOwnKeys(
+/**
+ * Merges into a page the keys that only the transaction has, and yields it in pieces.
+ * @param own a stack of key names, from which it takes those up to the page's end
+ */
+function* withOwnKeys(
   entries: readonly Entry[],
-  own: Uint8Array[],
+  own: string[],
   reverse: boolean,
   isLast: boolean,
-): readonly Entry[] {
-  if (own.length === 0) return entries
-  const order = (a: Uint8Array, b: Uint8Array): number => (reverse ? compareKeys(b, a) : compareKeys(a, b))
-  const beyond = isLast ? -1 : own.findIndex((key) => order(key, entries[entries.length - 1].key) > 0)
-  const added = own.splice(0, beyond < 0 ? own.length : beyond).map((key) => ({ key, record: noBytes }))
-  const merged = [...entries, ...added].sort((a, b) => order(a.key, b.key))
-  return merged.filter(({ key }, i) => i === 0 || !sameBytes(key, merged[i - 1].key))
+): Generator<[readonly Entry[], isEnd: boolean], void> {
+  let merged: Entry[] = []
+  let at = 0
+  while (own.length > 0 && (isLast || at < entries.length)) {
+    const [name, stored] = [own.at(-1)!, entries[at] && keyName(entries[at].key)]
+    if (name === stored) own.pop()
+    else if (stored !== undefined && stored < name !== reverse) merged.push(entries[at++])
+    else merged.push({ key: keyOfName(own.pop()!), record: noBytes })
+    if (merged.length < knobs.maxQuorumPageRows) continue
+    yield [merged, false]
+    merged = []
+  }
+  yield [merged.concat(entries.slice(at)), true]
 }

@@ -21,7 +21,7 @@ import {
   tokenAt,
 } from './keys.ts'
 import { firstEntries, type LocalStore } from './local-scan.ts'
-import { cellOf, decodeRecord, noBytes } from './record.ts'
+import { assignedBy, cellOf, cellPart, decodeRecord, noBytes } from './record.ts'
 import { insertsOf } from './replay.ts'
 import type { Change, WriteQueue } from './write-queue.ts'
 
@@ -150,12 +150,15 @@ export class LocalIndexes {
   }
 }
 
-/** Only the reconciled record tells which insert applies, so each has an entry. */
+/** Only the reconciled record tells which insert or guarded cell applies, so each has an entry. */
 function entryKeys(index: IndexDefinition, key: Uint8Array, bytes: Uint8Array): Uint8Array[] {
   const record = decodeRecord(bytes)
   const rows = insertsOf(record)
   if (record.cells === undefined && cellOf(record, index.column) !== undefined) rows.push(record)
   const keys = rows.map((row) => entryKey(index, key, cellOf(row, index.column)))
+  for (const part of record.parts)
+    if (part.guard !== undefined && part.kind === cellPart && part.column === index.column)
+      keys.push(entryKey(index, key, assignedBy(part)))
   return keys.length < 2 ? keys : [...new Map(keys.map((entry) => [keyName(entry), entry])).values()]
 }
 

@@ -6,7 +6,9 @@ import {
   cellPart,
   counterBytes,
   counterValue,
+  deletionPart,
   encodeRecord,
+  noBytes,
   noParts,
   noRecord,
   type Part,
@@ -68,6 +70,21 @@ export function renewal(ttlMicros: number): Part {
   return draftPart(renewalPart, 0, counterBytes(BigInt(ttlMicros)))
 }
 
+/** An insertion that can take a guard. */
+export function replacement(key: Uint8Array, cells: Uint8Array, ttlMicros: number): Mutation {
+  return update(key, [draftPart(deletionPart, 0, noBytes), seed(cells, ttlMicros)])
+}
+
+/** Limits an update or deletion to a row that was inserted with the cells, or no later than `insertedBy`. */
+export function guarded({ key, draft }: Mutation, cells: Uint8Array, insertedBy: Timestamp): Mutation {
+  const guard = Buffer.concat([counterBytes(BigInt(insertedBy)), cells])
+  const parts = draft.timestamp > 0 ? [draftPart(deletionPart, 0, noBytes)] : draft.parts
+  return update(
+    key,
+    parts.map((part) => (isSeed(part) ? part : { ...part, guard })),
+  )
+}
+
 export function hasIncrement({ draft }: Mutation): boolean {
   return draft.parts.some(({ kind }) => kind === shardPart)
 }
@@ -108,7 +125,7 @@ export class CounterShards {
   readonly #open = new Map<string, Part>()
 
   add(key: Uint8Array, draft: Part, { timestamp, writer }: Stamp): Part {
-    const name = `${draft.column} ${keyName(key)}`
+    const name = `${draft.column} ${key.length} ${keyName(key)}${keyName(draft.guard ?? noBytes)}`
     const open = this.#open.get(name)
     const shard =
       open !== undefined && open.timestamp > draft.timestamp && timestamp < open.until

@@ -1,7 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimRandom } from '../../testing/index.ts'
-import { assignment, deletion, increment, insertion, renewal, seed as seedOf, stamped, update } from './mutation.ts'
+import {
+  assignment,
+  deletion,
+  guarded,
+  increment,
+  insertion,
+  renewal,
+  replacement,
+  seed as seedOf,
+  stamped,
+  update,
+} from './mutation.ts'
 import {
   cellOf,
   cellPart,
@@ -59,6 +70,14 @@ function mergeRandomly(random: SimRandom, writes: Uint8Array[], merge: typeof me
   const take = () => rest.splice(random.below(rest.length), 1)[0]
   while (rest.length > 1) rest.push(merge(take(), take()))
   return rest[0]
+}
+
+/** Merges writes with the timestamps 1, 2, …, and purges now and then. */
+function purgingReplica(random: SimRandom, writes: readonly Uint8Array[]): Uint8Array {
+  return writes.reduce((stored, write, i) => {
+    const merged = mergeEncoded(stored, write)
+    return random.chance(0.3) ? encodeRecord(purge(decodeRecord(merged), random.below(i + 2))) : merged
+  }, noBytes)
 }
 
 function checkConvergence(merge: typeof mergeEncoded): void {
@@ -139,17 +158,48 @@ test(`upserts and renewals have their serial result, whatever each replica has p
       else
         row = kind === 'upsert' && row ? { ...row, v: 100 + timestamp, n: row.n + 1 } : { v: timestamp, n: 0, expires }
     }
-    const replica = (): Uint8Array =>
-      writes.reduce((stored, write, i) => {
-        const merged = mergeEncoded(stored, write)
-        return random.chance(0.3) ? encodeRecord(purge(decodeRecord(merged), random.below(i + 2))) : merged
-      }, noBytes)
-    const [a, b] = [replica(), replica()]
+    const [a, b] = [purgingReplica(random, writes), purgingReplica(random, writes)]
     for (const bytes of [a, mergeEncoded(a, b), mergeRandomly(random, writes, mergeEncoded)]) {
       const read = replayed(decodeRecord(bytes))
       const n = read.parts.reduce((sum, part) => sum + (part.column === 2 ? Number(counterValue(part)) : 0), 0)
       assert.deepEqual(isLiveAt(read, end) ? { v: cellOf(read, 1)![0], n, expires: read.expires } : undefined, row)
     }
     assert.deepEqual(encodeRecord(purge(decodeRecord(a), end)), encodeRecord(purge(decodeRecord(b), end)))
+  }
+})
+
+test(`guarded writes reach only their owner's row, whatever each replica has purged (RECORD_SEED=${seed})`, () => {
+  const random = new SimRandom(seed)
+  for (let round = 0; round < 1500; round++) {
+    let row: { owner: number; v: number; n: number } | undefined
+    const writes = Array.from({ length: random.between(1, 10) }, (_, i) => {
+      const [kind, owner, v] = [
+        random.pick(['insert', 'delete', 'replace', 'update', 'upsert'] as const),
+        random.below(2),
+        i + 1,
+      ]
+      const cells = Uint8Array.of(3, 2, owner, 1, 2, v)
+      const changes = [assignment(1, Uint8Array.of(v)), increment(2, 1n, 0, 0)]
+      const mutation = {
+        insert: insertion(noBytes, cells, 0),
+        delete: deletion(noBytes),
+        replace: replacement(noBytes, cells, 0),
+        update: update(noBytes, changes),
+        upsert: update(noBytes, [seedOf(cells, 0), ...changes]),
+      }[kind]
+      if (kind === 'insert' || (row?.owner === owner && (kind === 'delete' || kind === 'replace'))) row = undefined
+      if (row?.owner === owner) row = { owner, v, n: row.n + 1 }
+      else if (kind !== 'delete' && kind !== 'update') row ??= { owner, v, n: 0 }
+      return encodeRecord(
+        stamped(kind === 'insert' ? mutation : guarded(mutation, cells.subarray(0, 3), 0), { timestamp: v, writer: 1 }),
+      )
+    })
+    const [a, b] = [purgingReplica(random, writes), purgingReplica(random, writes)]
+    for (const bytes of [a, mergeEncoded(a, b), mergeRandomly(random, writes, mergeEncoded)]) {
+      const read = replayed(decodeRecord(bytes))
+      const n = read.parts.reduce((sum, part) => sum + (part.column === 2 ? Number(counterValue(part)) : 0), 0)
+      assert.deepEqual(read.cells && { owner: cellOf(read, 3)![0], v: cellOf(read, 1)![0], n }, row)
+    }
+    assert.deepEqual(encodeRecord(purge(decodeRecord(a), 99)), encodeRecord(purge(decodeRecord(b), 99)))
   }
 })

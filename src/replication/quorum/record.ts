@@ -4,7 +4,8 @@
  *   record   stamp │ u8 flags │ i64 expiry, if flagged │ block of cells, if live │ parts
  *   stamp    i64 timestamp │ varint writer
  *   cells    (varint column │ varint length + 1, or 0 for NULL │ value)*
- *   part     u8 kind │ varint column │ stamp │ i64 until │ varint version │ block value
+ *   part     u8 kind │ varint column │ stamp │ i64 until │ varint version │ block value │ block guard, if the kind has bit 7
+ *   guard    i64 timestamp │ cells
  *
  * The base is the last INSERT (live) or DELETE (a tombstone); timestamp 0 means that there is none. Parts are later
  * changes. A base removes all older parts, and only a seed makes a row visible without a live base (replay.ts).
@@ -31,6 +32,8 @@ export const rangePart = 3
 export const seedPart = 4
 /** A new `i64 lifetime` for a row that is live at its stamp. Version 1: a purge has found that it was. */
 export const renewalPart = 5
+/** A DELETE that can have a guard. It precedes a seed with its stamp. */
+export const deletionPart = 6
 
 export interface Part extends Stamp {
   readonly kind: number
@@ -39,6 +42,8 @@ export interface Part extends Stamp {
   readonly until: Timestamp
   readonly version: number
   readonly value: Uint8Array
+  /** The part applies only to an insert that has the guard's cells, or is no newer than its timestamp. */
+  readonly guard?: Uint8Array | undefined
 }
 
 export interface RowRecord extends Stamp {
@@ -51,6 +56,7 @@ export interface RowRecord extends Stamp {
 
 const live = 1
 const expiring = 2
+const hasGuard = 0x80
 
 export const noBytes = new Uint8Array(0)
 export const noParts: readonly Part[] = []
@@ -67,14 +73,16 @@ export function decodeRecord(bytes: Uint8Array): RowRecord {
   if (read.done) return { timestamp, writer, cells, expires, parts: noParts }
   const parts: Part[] = []
   while (!read.done) {
+    const kind = read.u8()
     parts.push({
-      kind: read.u8(),
+      kind: kind & ~hasGuard,
       column: read.varint(),
       timestamp: read.i64(),
       writer: read.varint(),
       until: read.i64(),
       version: read.varint(),
       value: read.block(),
+      guard: kind & hasGuard ? read.block() : undefined,
     })
   }
   return { timestamp, writer, cells, expires, parts }
@@ -91,13 +99,14 @@ export function encodeRecord({ timestamp, writer, cells, expires, parts }: RowRe
   if (expires !== 0) out.i64(expires)
   if (cells !== undefined) out.block(cells)
   for (const part of parts) {
-    out.u8(part.kind)
+    out.u8(part.kind | (part.guard === undefined ? 0 : hasGuard))
     out.varint(part.column)
     out.i64(part.timestamp)
     out.varint(part.writer)
     out.i64(part.until)
     out.varint(part.version)
     out.block(part.value)
+    if (part.guard !== undefined) out.block(part.guard)
   }
   return out.copy()
 }
@@ -108,7 +117,7 @@ export function compareStamps(a: Stamp, b: Stamp): number {
 
 /** The canonical order of parts. Two versions of one part compare equal. */
 export function compareParts(a: Part, b: Part): number {
-  const byName = a.kind - b.kind || a.column - b.column
+  const byName = a.kind - b.kind || a.column - b.column || compareKeys(a.guard ?? noBytes, b.guard ?? noBytes)
   if (byName !== 0 || a.kind === cellPart || a.kind === totalPart) return byName
   return compareStamps(a, b)
 }
@@ -172,14 +181,37 @@ export function counterBytes(value: bigint): Uint8Array {
   return bytes
 }
 
-/** Returns the column's latest value: null for NULL, undefined if the record has no cell for it. */
+/** Returns the column's latest unguarded value: null for NULL, undefined if the record has no cell for it. */
 export function cellOf({ cells, parts }: RowRecord, column: number): Uint8Array | null | undefined {
-  const part = parts.find((p) => p.kind === cellPart && p.column === column)
-  if (part !== undefined) return part.value.length === 0 ? null : part.value.subarray(1)
+  const part = parts.find((p) => p.kind === cellPart && p.column === column && p.guard === undefined)
+  if (part !== undefined) return assignedBy(part)
   for (const read = new ByteReader(cells ?? noBytes); !read.done; ) {
     const [found, length] = [read.varint(), read.varint()]
     const value = length === 0 ? null : read.raw(length - 1)
     if (found === column) return value
   }
   return undefined
+}
+
+export function assignedBy({ value }: Part): Uint8Array | null {
+  return value.length === 0 ? null : value.subarray(1)
+}
+
+/** Decodes cells, by column. */
+export function cellsIn(cells: Uint8Array): Map<number, Uint8Array | null> {
+  const found = new Map<number, Uint8Array | null>()
+  for (const read = new ByteReader(cells); !read.done; ) {
+    const [column, length] = [read.varint(), read.varint()]
+    found.set(column, length === 0 ? null : read.raw(length - 1))
+  }
+  return found
+}
+
+/** Returns whether the record's base was inserted with these cells. */
+export function hasCells(record: RowRecord, cells: Uint8Array): boolean {
+  for (const [column, wanted] of cellsIn(cells)) {
+    const value = cellOf({ ...record, parts: noParts }, column)
+    if (value && wanted ? !sameBytes(value, wanted) : value !== wanted) return false
+  }
+  return true
 }

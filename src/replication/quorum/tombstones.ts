@@ -12,6 +12,7 @@ import {
   compareStamps,
   counterBytes,
   counterValue,
+  deletionPart,
   mergeRecords,
   noRecord,
   type Part,
@@ -51,7 +52,7 @@ export function aboveFloor(record: RowRecord, floor: Timestamp): RowRecord {
 
 export function tombstonesIn({ timestamp, cells, parts }: RowRecord): number {
   let count = timestamp > 0 && cells === undefined ? 1 : 0
-  for (const { kind } of parts) if (kind === rangePart) count++
+  for (const { kind } of parts) if (kind === rangePart || kind === deletionPart) count++
   return count
 }
 
@@ -61,8 +62,12 @@ export function purgeableAt(record: RowRecord): Timestamp {
   const { expires } = replayed(record)
   let at = Number.POSITIVE_INFINITY
   if (timestamp > 0 && (cells === undefined || expires > 0)) at = Math.max(timestamp, expires)
-  for (const { kind, until, version } of parts)
-    if (cells === undefined || (kind === renewalPart ? version === 0 : kind !== cellPart && kind !== totalPart))
+  for (const { kind, until, version, guard } of parts)
+    if (
+      cells === undefined ||
+      guard !== undefined ||
+      (kind === renewalPart ? version === 0 : kind !== cellPart && kind !== totalPart)
+    )
       at = Math.min(at, until)
   return at
 }

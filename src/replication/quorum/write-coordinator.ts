@@ -18,7 +18,10 @@ export interface CoordinatorContext extends GatherContext {
 }
 
 export function mutationBytes({ key, draft }: Mutation): number {
-  return draft.parts.reduce((sum, { value }) => sum + value.length + 32, key.length + (draft.cells?.length ?? 0) + 16)
+  return draft.parts.reduce(
+    (sum, { value, guard }) => sum + value.length + (guard?.length ?? 0) + 32,
+    key.length + (draft.cells?.length ?? 0) + 16,
+  )
 }
 
 export class WriteCoordinator {

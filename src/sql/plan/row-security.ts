@@ -95,6 +95,14 @@ function cellsRead(table: RelationDescriptor, test: Expr): number[] {
   )
 }
 
+/** Returns the columns outside the primary key that decide, for any role, which rows it may update or delete. */
+export function ownerColumns(table: RelationDescriptor): number[] {
+  const policies = table.rowSecurity ? (table.policies ?? []) : []
+  return [
+    ...new Set(policies.flatMap(({ command, using }) => (using && command !== 'r' ? cellsRead(table, using) : []))),
+  ]
+}
+
 /** Cells merge separately, so two updates that each pass a check can together leave a row that fails it. */
 function requireMergeable(table: RelationDescriptor, rules: readonly Rule[], assigned: readonly number[]): void {
   for (const cells of rules.flatMap(({ test }) => conjuncts(test)).map((test) => cellsRead(table, test))) {

@@ -22,7 +22,6 @@ import {
   type Stamp,
   sealLagMicros,
 } from '../../replication/quorum/index.ts'
-import type { OwnedTransaction } from '../owned-transaction.ts'
 import type { TransactionStore } from '../store.ts'
 import { readForUpdate, transact } from '../transact.ts'
 import { storageEnd } from '../transaction.ts'
@@ -42,22 +41,23 @@ const span = { start: storageEnd(storageIds.quorumOutbox - 1), end: storageEnd(s
 /** An entry this old has been left behind by its gateway. */
 const abandonedMicros = 5_000_000
 
-/** Adds the mutations to the transaction. Their timestamps will be above `seen`. */
-export function putOutbox(tx: OwnedTransaction, runs: readonly MutationRun[], seen: Timestamp): OutboxEntry[] {
-  const entries: OutboxEntry[] = []
+/** Encodes a transaction's mutations, the same way each time. Their timestamps will be above `seen`. */
+export async function* outboxEntries(
+  transaction: number,
+  runs: AsyncIterable<MutationRun>,
+  seen: Timestamp,
+): AsyncGenerator<OutboxEntry> {
   let ordinal = 0
-  for (const { level, mutations } of runs) {
+  for await (const { level, mutations } of runs) {
     for (const batch of inBatches(mutations, mutationBytes)) {
       const key = new ByteWriter(16)
       key.u32(storageIds.quorumOutbox)
-      key.i64(tx.id)
+      key.i64(transaction)
       key.u32(ordinal)
-      entries.push({ key: key.copy(), value: entryValue(level, seen, batch) })
+      yield { key: key.copy(), value: entryValue(level, seen, batch) }
       ordinal += batch.length
     }
   }
-  for (const { key, value } of entries) tx.put(key, value)
-  return entries
 }
 
 function entryValue(level: Consistency, seen: Timestamp, mutations: readonly Mutation[]): Uint8Array {

@@ -69,7 +69,7 @@ for (const [kind, create] of Object.entries({ merging, 'grow-only': growOnly }))
 
   test(`an insert into a ${kind} table that exceeds the memory is atomic`, async (t) => {
     const db = await openHere()
-    setKnobs({ localSpillBytes: 64 << 10 })
+    setKnobs({ leaderlessSpillBytes: 64 << 10 })
     t.after(() => db.close().then(() => setKnobs()))
     const { memory, store } = db.opened.database as Database
     Object.assign(memory.sessions, { limit: 2 << 20 })
@@ -79,12 +79,11 @@ for (const [kind, create] of Object.entries({ merging, 'grow-only': growOnly }))
     await rows(create)
     assert.equal((await db.refusal(insert('i + 0 / (1200 - i)'))).state, '22012')
     if (create === merging) assert.equal((await db.refusal(insert('i % 1199'))).state, '23505')
-    await assert.rejects(db.client.script(`${insert('i')}; table t`), { sqlstate: '54000' })
     await db.client.script(
       `begin; insert into t values (0); savepoint s; ${insert('-i')}; rollback to s; ${insert('i')}; commit`,
     )
     assert.deepEqual(await rows('select count(*), sum(n), min(id) from t'), ['1201 1200 0'])
-    if (create === merging) assert.equal((await db.refusal("update t set b = b || 'y'")).state, '53200')
+    if (create === merging) assert.equal((await db.client.query("update t set b = 'y'")).rowCount, 1201)
   })
 }
 

@@ -105,10 +105,6 @@ test('a policy on a tenant column', async (t) => {
       assert.equal(await outcome(`update ${table} set ${set}`), merges ? '0A000' : '')
     await admin.query(`drop policy few on ${table}`)
   }
-  assert.equal(
-    await outcome('insert into in_quorum values (8, 1) on conflict (id) do update set n = in_quorum.n + 1'),
-    '0A000',
-  )
   for (const [id, sql] of [
     [1, 'update in_quorum set v = 9'],
     [5, 'insert into in_quorum values (5, 1, 9)'],

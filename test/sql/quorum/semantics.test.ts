@@ -216,7 +216,7 @@ scenario('COPY replaces rows, and a bad line writes nothing', async (rows, db) =
   assert.deepEqual(lines.trim().split('\n').sort(), ['1\tc', '2\tb'])
 })
 
-test('a large INSERT sends its rows as it goes, unless it is in a transaction block', async () => {
+test('a large INSERT that fails late writes nothing', async () => {
   await using db = await open(':memory:')
   const rows = rowsOf(db)
   const failing = `insert into t select n, repeat('x', 500000 + 0 / (80 - n)) from generate_series(1, 80) n`
@@ -226,7 +226,7 @@ test('a large INSERT sends its rows as it goes, unless it is in a transaction bl
   await rows('rollback')
   assert.deepEqual(await rows('select count(*) from t'), ['0'])
   await assert.rejects(rows(failing), { sqlstate: '22012' })
-  assert.deepEqual(await rows('select count(*) between 60 and 70 from t'), ['true'])
+  assert.deepEqual(await rows('select count(*) from t'), ['0'])
 })
 
 test("a user's function named token keeps its calls", async () => {

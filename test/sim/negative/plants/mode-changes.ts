@@ -94,10 +94,17 @@ export const modeChangePlants: readonly Plant[] = [
     ['modes/local/local-index.ts', '!merging || bound', 'true || bound'],
   ),
   bug('spilled-keys-forgotten', 'A large insert accepts a key twice.', queries, /exceeds the memory/, [
-    'modes/local/local-writes.ts',
-    'spill.keys.has(key)',
-    'false',
+    'modes/write-buffer.ts',
+    ' ?? this.#spilled(table, key).at(-1)',
+    '',
   ]),
+  bug(
+    'spilled-row-split',
+    'Increments of one row in two spilled runs count once.',
+    'test/sql/modes/spilled-writes.test.ts',
+    /random transactions|exceed the memory/,
+    ['modes/local/local-commit.ts', '!this.#writes.isTracked(store)', 'true'],
+  ),
   bug('local-live-query-stale', "A live query misses a local table's events.", queries, /live queries/, [
     'operations/live/live-query.ts',
     'this.#hasOutsideChanges = true',

@@ -192,7 +192,7 @@ function* ofRelation({ catalog, types }: DdlContext, before: Catalog, relation: 
   const table = catalog.relation(relation.sequence?.ownedTable ?? 0)
   if (
     table !== undefined &&
-    table.oid !== old?.sequence?.ownedTable &&
+    (table.oid !== old?.sequence?.ownedTable || relation.owner !== old.owner) &&
     (old !== undefined || table.schema !== relation.schema)
   )
     yield (table.schema !== relation.schema || table.owner !== relation.owner) &&

@@ -141,14 +141,15 @@ export function createSequence(
 ): number {
   requireFree(session, schema, name)
   const id = session.newOid()
+  const owner = session.catalog.relation(info.ownedTable ?? 0)?.owner ?? session.role
   const descriptor: RelationDescriptor = {
     kind: 'relation',
     oid: id,
     name,
-    owner: session.catalog.relation(info.ownedTable ?? 0)?.owner ?? session.role,
+    owner,
     schema,
     relkind: 'S',
-    acl: initialAcl(session, schema, 'sequence'),
+    acl: initialAcl(session, schema, 'sequence', owner),
     persistence: temporary ? 't' : 'p',
     columns: [
       { number: 1, name: 'last_value', type: oid.int8Oid, typmod: -1, notNull: true, dropped: false, collation: 0 },

@@ -390,9 +390,14 @@ function isInitial(
   return [...acl].sort().join() === initial.sort().join()
 }
 
-/** The access list that a new object of the current role begins with. */
-export function initialAcl(session: DdlContext, schema: number, kind: DefaultKind): string[] | undefined {
-  const role = session.roleOf(session.role)
+/** The access list that a new object begins with. */
+export function initialAcl(
+  session: DdlContext,
+  schema: number,
+  kind: DefaultKind,
+  owner: number = session.role,
+): string[] | undefined {
+  const role = session.roleOf(owner)
   const found = (role.defaultAcls ?? []).filter((d) => d.database === session.databaseOid && d.kind === kind)
   const general = found.find((d) => d.schema === 0)?.acl
   const own = found.find((d) => d.schema === schema && schema !== 0)?.acl

@@ -6,7 +6,8 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import type { RelationDescriptor, RoleDescriptor } from '../../catalog/descriptors.ts'
+import type { Catalog } from '../../catalog/catalog.ts'
+import type { RelationDescriptor, RoleDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { isConstructor } from '../../catalog/descriptors.ts'
 import { roleName } from '../../catalog/privileges.ts'
 import type { Command, CommandTable, DdlContext } from '../context.ts'
@@ -76,6 +77,13 @@ function requireReach(session: DdlContext, role: number, what: string): void {
     throw new DbError('insufficient_privilege', `permission denied to ${what} objects`)
 }
 
+/** Arrays, multiranges and the row types of tables belong to another object. */
+function declaredTypes(catalog: Catalog): TypeDescriptor[] {
+  return catalog
+    .all('type')
+    .filter((t) => (t.element ?? t.range) === undefined && (catalog.relation(t.relation ?? 0)?.relkind ?? 'c') === 'c')
+}
+
 function* dropOwned(session: DdlContext, node: any): Command {
   const roles = rolesOf(session, node)
   for (const oid of roles) requireReach(session, oid, 'drop')
@@ -85,11 +93,7 @@ function* dropOwned(session: DdlContext, node: any): Command {
   const { catalog } = session
   const objects = [
     ...catalog.all('relation').filter((r) => !'ic'.includes(r.relkind) && r.sequence?.ownedTable === undefined),
-    ...catalog
-      .all('type')
-      .filter(
-        (t) => (t.element ?? t.range) === undefined && (catalog.relation(t.relation ?? 0)?.relkind ?? 'c') === 'c',
-      ),
+    ...declaredTypes(catalog),
     ...catalog.all('function').filter((f) => !isConstructor(f)),
     ...catalog.searchObjects(),
     ...catalog.collations(),
@@ -127,9 +131,10 @@ export function refuseDependents(
   for (const { object } of session.catalog.statisticsObjects()) note(object, statisticsWords(session, object))
   const onColumns = (r: RelationDescriptor) => r.columns.some((c) => granted(c.acl))
   for (const r of [...catalog.relations(), ...catalog.systemGrants()])
-    if (r.relkind !== 'i') note(r, describeRelation(session, r), onColumns(r))
+    if (!'ic'.includes(r.relkind)) note(r, describeRelation(session, r), onColumns(r))
+  const declared = new Set(declaredTypes(catalog))
   for (const t of catalog.types())
-    if (t.owner !== role.oid) note(t, `type ${session.types.names.display('regtype', t.oid)}`)
+    if (t.owner !== role.oid || declared.has(t)) note(t, `type ${session.types.names.display('regtype', t.oid)}`)
   for (const s of catalog.schemas()) note(s, `schema ${s.name}`)
   for (const f of catalog.functions()) note(f, `function ${session.types.names.display('regprocedure', f.oid)}`)
   for (const { oid, acl } of catalog.builtinAcls() ?? [])
@@ -147,8 +152,10 @@ export function refuseDependents(
   for (const d of catalog.databases()) {
     if (d.oid === session.databaseOid || !session.database.knows(d.oid)) continue
     const other = session.database.catalog(d.oid)
-    const relations = [...other.relations(), ...other.systemGrants()].filter((r) => r.relkind !== 'i')
+    const relations = [...other.relations(), ...other.systemGrants()].filter((r) => !'ic'.includes(r.relkind))
     const count =
+      declaredTypes(other).filter((t) => t.owner === role.oid && !granted(t.acl)).length +
+      relations.flatMap((r) => r.policies ?? []).filter((p) => p.roles.includes(role.oid)).length +
       relations.filter((r) => r.owner === role.oid || granted(r.acl) || onColumns(r)).length +
       [...other.functions(), ...other.schemas()].filter((o) => o.owner === role.oid || granted(o.acl)).length +
       [...other.types(), ...(d.builtinAcls ?? [])].filter(({ acl }) => granted(acl)).length +

@@ -292,6 +292,11 @@ function* action(session: DdlContext, oid: number, cmd: any, recurses = false): 
       return yield* columnsChanged(session, oid, cmd.name)
     case 'AT_ChangeOwner': {
       const role = roleOf(session, cmd.newowner)
+      if (table.index !== undefined && role.oid !== session.catalog.relationOf(table.index.table).owner)
+        return session.notice(`cannot change owner of index "${table.name}"`, 'WARNING', {
+          code: 'wrong_object_type',
+          hint: "Change the ownership of the index's table, instead.",
+        })
       requireNewOwner(session, role.oid, table.schema)
       return giveRelation(session, table, role.oid)
     }

@@ -97,12 +97,16 @@ export function mergeCells(merged: RowState, inputs: readonly Version[]): RowSta
       if (other === version || other.deleted) continue
       const isCopy = sameVersion(other, version)
       const isSuperseded = !merged.siblings.some((sibling) => sameVersion(sibling, other))
-      for (const [name, cell] of cellsOf(other.row)) {
+      for (const [name, sent] of cellsOf(other.row)) {
+        const cell = sent.at === 0 && !isCopy ? { ...sent, at: rankOf(other) } : sent
         const own = cells.get(name)
         const inherits = isSuperseded && own?.since !== undefined && other.timestamp >= own.since
         if (own?.since === 0) {
           const from = cell.since === 0 ? (cell.from ?? 0) : other.timestamp
-          if (from > (own.from ?? 0) && cell.text !== undefined)
+          if (cell.text === undefined) continue
+          // The writer had the column, and only a peer that passed the version on had dropped it.
+          if (isCopy && (cell.source ?? cell.form) === undefined) cells.set(name, cell)
+          else if (((cell.at ?? 0) - (own.at ?? 0) || from - (own.from ?? 0)) > 0)
             cells.set(name, { ...cell, source: 'stale', since: 0, from })
         } else if ((isCopy || inherits) && outranks(cell, own)) cells.set(name, cell)
         // The table goes on showing a backfilled value until the writer's own backfill arrives.

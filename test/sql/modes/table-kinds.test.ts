@@ -220,3 +220,11 @@ test('the object names in a local table keep their meaning', async (t) => {
   await expect('drop table b cascade')
   await expect('drop table app.a, t')
 })
+
+test('the rows of dropped chunks do not keep a NOT NULL column from being added', async (t) => {
+  const { expect } = await start(t)
+  await expect(`create table t (at timestamptz not null) with (time_column = at, chunk_interval = '1 day');
+    insert into t values ('2020-01-01')`)
+  await expect("select from lattice_drop_chunks('t', '2020-02-01'::timestamptz)")
+  await expect('alter table t add n int not null; select count(*) from t', '0')
+})

@@ -245,9 +245,13 @@ export function* createIndex(
   return { table: saved(session, { ...next, replacedStorages }), index: oid }
 }
 
-export function* isEmpty(session: DdlContext, table: RelationDescriptor): Generator<Step, boolean, void> {
+export function* isEmpty(
+  session: DdlContext,
+  table: RelationDescriptor,
+  span = storageSpan(table.storage),
+): Generator<Step, boolean, void> {
   const tx = session.transaction()
-  const cursor = tx.cursor(storageSpan(table.storage), { latest: 'locked' })
+  const cursor = tx.cursor(span, { latest: 'locked' })
   try {
     for (;;) {
       const step = cursor.next(1)

@@ -9,6 +9,7 @@ import type { Column, Constraint, RelationDescriptor } from '../../catalog/descr
 import { declaredType } from '../../catalog/index-traits.ts'
 import { storedContext } from '../../catalog/stored-constants.ts'
 import { requireCapability, supports } from '../../catalog/table-traits.ts'
+import { rowSpan } from '../../execute/tables.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import { evaluate } from '../../session/statements/execute-arguments.ts'
@@ -440,7 +441,8 @@ function* addColumn(
       generated: bindGenerated(session, { ...table, columns: [...table.columns, column] }, column, generated),
     }
   // Composite types have no rows; events may come from anywhere, also from before.
-  const empty = table.relkind === 'c' || (supports(table, 'rewrite') && (yield* isEmpty(session, table)))
+  const empty =
+    table.relkind === 'c' || (supports(table, 'rewrite') && (yield* isEmpty(session, table, rowSpan(table))))
   const value =
     column.generated ??
     column.default ??

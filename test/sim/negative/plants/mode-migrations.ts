@@ -52,7 +52,7 @@ export const modeMigrationPlants: readonly Plant[] = [
   ]),
   bug('early-drop-clears-peers', 'An update at a peer that has dropped a column clears it elsewhere.', sites, [
     'replication/stream/cells.ts',
-    'from > (own.from ?? 0)',
+    '((cell.at ?? 0) - (own.at ?? 0) || from - (own.from ?? 0)) > 0',
     'false',
   ]),
   bug('identity-added-to-stream-key', 'Peers generate the same keys.', sites, [

@@ -18,12 +18,12 @@ import { bounded, isBounded } from './effort.ts'
 import { selectField } from './fields.ts'
 import { bindFunctionCall, bindGrouping, refuseSets } from './function-call.ts'
 import { jsonBinders } from './json-constructors.ts'
-import { bindMergeAction } from './returning.ts'
 import { forEachChild as forEach, type QueryScope, repeated } from './scope.ts'
 import { bindSubselect, wrapWithTypes } from './select.ts'
 import { subscript } from './subscript.ts'
 import { spread } from './target.ts'
 import { formatType, nameParts, resolveTypeName } from './type-name.ts'
+import { bindMergeAction } from './writes/returning.ts'
 
 export const booleanType = { type: oid.boolOid, typmod: -1 } as const
 

@@ -22,7 +22,6 @@ import {
   targetRelation,
   type Written,
 } from './modify.ts'
-import { bindReturning } from './returning.ts'
 import { type NamespaceItem, QueryScope, repeated } from './scope.ts'
 import { bindWhere, emptyQuery } from './select.ts'
 import { spread } from './target.ts'
@@ -36,6 +35,7 @@ import {
   viewedRelation,
 } from './view-target.ts'
 import { bindWith } from './with.ts'
+import { bindReturning } from './writes/returning.ts'
 
 const viewEvents: Readonly<Record<string, ViewEvent>> = {
   CMD_INSERT: 'insert',

@@ -22,22 +22,17 @@ import { withStoredConstants } from '../catalog/stored-constants.ts'
 import { leniency } from '../parse/lenient-syntax.ts'
 import type { Conflict, Expr, FromNode, Modify, Query, Target } from '../query.ts'
 import * as oid from '../types/oids.ts'
-import { assignPart, completed, noDefault, partOf } from './assign-part.ts'
 import { tryCoerce } from './coerce.ts'
-import { columnExpr, matchingIndexes, namedArbiter, warnOfDeferrableArbiter } from './conflict-target.ts'
 import { type BindContext, errorAt, placeOf, requireSupported } from './context.ts'
-import { currentOf } from './current-of.ts'
 import { bounded, isBounded } from './effort.ts'
 import { bindExpr, bindOpenRow } from './expression.ts'
 import { bindFrom, lookUpRelation, relationColumns, relationEntry } from './from.ts'
 import { bindMerge } from './merge.ts'
-import { bindReturning } from './returning.ts'
 import { hasInsteadRule, refuseRules, rewrite, rulesFor } from './rewrite.ts'
 import { mapVars, QueryScope } from './scope.ts'
 import { bindAssignedValues, bindSelect, bindWhere, emptyQuery } from './select.ts'
 import { target as makeTarget, spread } from './target.ts'
 import { formatType } from './type-name.ts'
-import { alwaysDefault, readsSequences } from './values-defaults.ts'
 import { refuseCycle } from './view-cycles.ts'
 import {
   conjunction,
@@ -51,6 +46,11 @@ import {
   viewEntry,
 } from './view-target.ts'
 import { bindWith } from './with.ts'
+import { assignPart, completed, noDefault, partOf } from './writes/assign-part.ts'
+import { columnExpr, matchingIndexes, namedArbiter, warnOfDeferrableArbiter } from './writes/conflict-target.ts'
+import { currentOf } from './writes/current-of.ts'
+import { bindReturning } from './writes/returning.ts'
+import { alwaysDefault, readsSequences } from './writes/values-defaults.ts'
 
 /** @param parent of a statement in WITH, or of a rule's, which is written down as it is */
 export function bindModifyNode(context: BindContext, parent: QueryScope | undefined, node: Node): Query {

@@ -8,8 +8,6 @@ import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { isQueryTree, mapEntryVars, mapTree } from '../catalog/tree.ts'
 import type { Conflict, Entry, Expr, MergeClause, Modify, Query } from '../query.ts'
-import { withField } from './assign-part.ts'
-import { columnExpr, matchingIndexes, namedArbiter, warnOfDeferrableArbiter } from './conflict-target.ts'
 import type { BindContext } from './context.ts'
 import { relationColumns, relationEntry } from './from.ts'
 import { openForMerge } from './merge.ts'
@@ -28,6 +26,8 @@ import {
 import { refuseRules, rewrite } from './rewrite.ts'
 import { ifPresent, isTargetVersion, QueryScope, raise } from './scope.ts'
 import { type OpenedView, substitute, type ViewEvent, viewEntry } from './view-target.ts'
+import { withField } from './writes/assign-part.ts'
+import { columnExpr, matchingIndexes, namedArbiter, warnOfDeferrableArbiter } from './writes/conflict-target.ts'
 
 type Assigned = Pick<Conflict, 'columns' | 'values'>
 

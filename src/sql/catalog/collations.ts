@@ -6,7 +6,7 @@
 
 import { DbError } from '../../base/index.ts'
 import type { Catalog } from './catalog.ts'
-import { icuLocales } from './icu-locales.ts'
+import { icuLocales } from './collation/icu-locales.ts'
 
 export const defaultCollation = 100
 const firstIcuCollation = 14_000

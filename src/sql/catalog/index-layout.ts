@@ -6,7 +6,7 @@
 import { operatorClassNamed } from '../functions/registry.ts'
 import { textOid, varcharOid } from '../types/oids.ts'
 import type { Catalog } from './catalog.ts'
-import { pivotsFor } from './collation-keys.ts'
+import { pivotsFor } from './collation/collation-keys.ts'
 import { effectiveCollation, isIcu, isNondeterministic, localeOf } from './collations.ts'
 import type { IndexColumn, IndexInfo } from './descriptors.ts'
 

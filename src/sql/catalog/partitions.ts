@@ -14,7 +14,7 @@ import type { Expr } from '../query.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
 import { plainContext, type TypeContext, type Value } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
-import { collatedOrder, withOrder } from './collated-type.ts'
+import { collatedOrder, withOrder } from './collation/collated-type.ts'
 import { isIcu } from './collations.ts'
 import type { RangeEnd, RelationDescriptor, TriggerDescriptor, TriggerState } from './descriptors.ts'
 

@@ -14,7 +14,7 @@ import {
 } from '../types/registry.ts'
 import type { Type, TypeLookup } from '../types/type.ts'
 import type { Catalog } from './catalog.ts'
-import { withFolding } from './collation-folding.ts'
+import { withFolding } from './collation/collation-folding.ts'
 import { isNondeterministic, localeOf } from './collations.ts'
 import { liveColumns } from './column-order.ts'
 import type { TypeDescriptor } from './descriptors.ts'

@@ -11,7 +11,7 @@ import { ByteWriter, layoutMask, outOfLineValues, RowLayout } from '../../encodi
 import { type Found, prefixEnd, type Span } from '../../storage/index.ts'
 import { rowsEnd } from '../../transaction/index.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import { withCollationKeys } from '../catalog/collation-keys.ts'
+import { withCollationKeys } from '../catalog/collation/collation-keys.ts'
 import { builtinLocale } from '../catalog/collations.ts'
 import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/descriptors.ts'
 import { isCollated } from '../catalog/index-layout.ts'

@@ -6,7 +6,6 @@
  */
 
 import { DbError, END, knobs, probe, type Step } from '../../base/index.ts'
-import { assignPart, completed } from '../bind/assign-part.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { type BindContext, ParameterTypes, type VariableConflict } from '../bind/context.ts'
@@ -14,6 +13,7 @@ import { bounded } from '../bind/effort.ts'
 import { bindExpr } from '../bind/expression.ts'
 import { QueryScope } from '../bind/scope.ts'
 import { bodyStatement } from '../bind/stored-statement.ts'
+import { assignPart, completed } from '../bind/writes/assign-part.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import type { Execution } from '../execute/execution.ts'
 import { noteCommand, requireFinalRun } from '../execute/speculation.ts'

@@ -3,7 +3,7 @@
 import { knobs } from '../../../base/index.ts'
 import { IndexUse, isAdaptiveIndexName } from '../../../monitoring/index-use.ts'
 import { conjuncts } from '../../bind/scope.ts'
-import { CollationBound } from '../../catalog/collation-keys.ts'
+import { CollationBound } from '../../catalog/collation/collation-keys.ts'
 import type { IndexColumn } from '../../catalog/descriptors.ts'
 import { isCollated } from '../../catalog/index-layout.ts'
 import type { Eval } from '../../execute/execution.ts'

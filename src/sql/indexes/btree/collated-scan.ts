@@ -1,10 +1,10 @@
 /**
- * Row keys in the order of an index with ICU columns (catalog/collation-keys.ts). Entries whose first such column has one
+ * Row keys in the order of an index with ICU columns (catalog/collation/collation-keys.ts). Entries whose first such column has one
  * path form a group, which is read whole and sorted.
  */
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { keyText } from '../../../transaction/index.ts'
-import { skipPath } from '../../catalog/collation-keys.ts'
+import { skipPath } from '../../catalog/collation/collation-keys.ts'
 import { isCollated } from '../../catalog/index-layout.ts'
 import type { Execution, NodeDescription } from '../../execute/execution.ts'
 import { suffixStart } from '../../execute/included-columns.ts'

@@ -1,15 +1,15 @@
 /** RETURNING, with the OLD and NEW rows and MERGE_ACTION(). Each gets a range table entry only if the list names it. */
 
 import type { MergeSupportFunc, Node, ReturningClause } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
-import type { Expr, Target } from '../query.ts'
-import { textOid } from '../types/oids.ts'
-import { errorAt } from './context.ts'
-import { relationColumns } from './from.ts'
-import type { Written } from './modify.ts'
-import { columnVar, findAlias, ifPresent, type QueryScope } from './scope.ts'
-import { bindTargets } from './target.ts'
-import { substitute, viewEntry } from './view-target.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Expr, Target } from '../../query.ts'
+import { textOid } from '../../types/oids.ts'
+import { errorAt } from '../context.ts'
+import { relationColumns } from '../from.ts'
+import type { Written } from '../modify.ts'
+import { columnVar, findAlias, ifPresent, type QueryScope } from '../scope.ts'
+import { bindTargets } from '../target.ts'
+import { substitute, viewEntry } from '../view-target.ts'
 
 type Version = 'old' | 'new'
 

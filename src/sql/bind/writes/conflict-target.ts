@@ -1,11 +1,11 @@
 /** Which unique indexes the target of an ON CONFLICT clause stands for. */
 
-import { DbError } from '../../base/index.ts'
-import type { Constraint, RelationDescriptor } from '../catalog/descriptors.ts'
-import { leniency } from '../parse/lenient-syntax.ts'
-import type { Conflict, Expr } from '../query.ts'
-import type { BindContext } from './context.ts'
-import { conjuncts, exprKey } from './scope.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { leniency } from '../../parse/lenient-syntax.ts'
+import type { Conflict, Expr } from '../../query.ts'
+import type { BindContext } from '../context.ts'
+import { conjuncts, exprKey } from '../scope.ts'
 
 /** Returns the unique indexes that a conflict target describes. Throws if there is none. */
 export function matchingIndexes(

@@ -6,13 +6,13 @@
  * ICU confirms each folding, so texts that it distinguishes never become equal.
  */
 
-import { knobs } from '../../base/index.ts'
-import { SqlArray } from '../types/container/array.ts'
-import { citextOid } from '../types/oids.ts'
-import type { Type, TypeLookup, Value } from '../types/type.ts'
+import { knobs } from '../../../base/index.ts'
+import { SqlArray } from '../../types/container/array.ts'
+import { citextOid } from '../../types/oids.ts'
+import type { Type, TypeLookup, Value } from '../../types/type.ts'
+import { icuCompare } from '../collations.ts'
 import { withOrder } from './collated-type.ts'
 import { pivotsFor, spelling } from './collation-keys.ts'
-import { icuCompare } from './collations.ts'
 
 type Fold = (value: Value) => Value
 

@@ -8,10 +8,10 @@
  * Texts part where one is below a pivot and the other is not, so the paths never contradict the collation, whatever its
  * rules. Texts with one path, such as 'Ab' and 'ab', are in code point order: scans sort them (indexes/btree/collated-scan.ts).
  */
-import type { ByteWriter } from '../../encoding/index.ts'
-import type { Type } from '../types/type.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import type { Type } from '../../types/type.ts'
+import { icuCompare } from '../collations.ts'
 import { type Compare, withOrder } from './collated-type.ts'
-import { icuCompare } from './collations.ts'
 
 /** Letters in a path. */
 const maxDepth = 16

@@ -5,15 +5,15 @@
  * Not here: which column (modify.ts).
  */
 import type { Node } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
-import type { Column } from '../catalog/descriptors.ts'
-import type { Expr } from '../query.ts'
-import { tryCoerce } from './coerce.ts'
-import { errorAt, typeOf } from './context.ts'
-import { compositeColumns, selectField } from './fields.ts'
-import type { QueryScope } from './scope.ts'
-import { subscript } from './subscript.ts'
-import { formatType } from './type-name.ts'
+import { DbError } from '../../../base/index.ts'
+import type { Column } from '../../catalog/descriptors.ts'
+import type { Expr } from '../../query.ts'
+import { tryCoerce } from '../coerce.ts'
+import { errorAt, typeOf } from '../context.ts'
+import { compositeColumns, selectField } from '../fields.ts'
+import type { QueryScope } from '../scope.ts'
+import { subscript } from '../subscript.ts'
+import { formatType } from '../type-name.ts'
 
 /** @param steps the subscripts and field names behind the column. Raises datatype_mismatch. */
 export function assignPart(

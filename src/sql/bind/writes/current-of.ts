@@ -1,11 +1,11 @@
 /** WHERE CURRENT OF: it stands alone, and says that the row's key is the one that the cursor gives. */
 import type { Node } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
-import type { RelationDescriptor } from '../catalog/descriptors.ts'
-import type { Expr } from '../query.ts'
-import { boolOid, byteaOid, refcursorOid } from '../types/oids.ts'
-import type { BindContext } from './context.ts'
-import { rowKey } from './scope.ts'
+import { DbError } from '../../../base/index.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { Expr } from '../../query.ts'
+import { boolOid, byteaOid, refcursorOid } from '../../types/oids.ts'
+import type { BindContext } from '../context.ts'
+import { rowKey } from '../scope.ts'
 
 /** = of bytea, in pg_proc and pg_operator. */
 const equals = { func: 1948, operator: 1955 }

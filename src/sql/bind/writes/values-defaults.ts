@@ -1,9 +1,9 @@
 /** DEFAULT in the multi-row VALUES of an INSERT. The INSERT itself fills a column that has DEFAULT in every row. */
 import type { List, SelectStmt } from '@pgsql/types'
-import type { Expr } from '../query.ts'
-import { functionRow } from './calls.ts'
-import type { BindContext } from './context.ts'
-import { forEachChild } from './scope.ts'
+import type { Expr } from '../../query.ts'
+import { functionRow } from '../calls.ts'
+import type { BindContext } from '../context.ts'
+import { forEachChild } from '../scope.ts'
 
 /** Whether every row says DEFAULT for a column. */
 export function alwaysDefault(source: SelectStmt | undefined, column: number): boolean {

@@ -1,14 +1,14 @@
 /** Applies a collation to a type's order: to texts, the strings in jsonb, the elements of arrays and the fields of rows. */
 
-import { compareArrays } from '../types/container/array.ts'
-import { compareRecords, type SqlRecord } from '../types/container/record.ts'
-import { compareJsonb } from '../types/json/jsonb.ts'
-import { bpcharOid, citextOid, jsonbOid, recordOid, textOid } from '../types/oids.ts'
-import { lowerCase } from '../types/string/letter-case.ts'
-import { trimBlanks } from '../types/string/text.ts'
-import type { Type, TypeLookup } from '../types/type.ts'
-import type { Catalog } from './catalog.ts'
-import { defaultCollation, effectiveCollation, icuCompare, localeOf } from './collations.ts'
+import { compareArrays } from '../../types/container/array.ts'
+import { compareRecords, type SqlRecord } from '../../types/container/record.ts'
+import { compareJsonb } from '../../types/json/jsonb.ts'
+import { bpcharOid, citextOid, jsonbOid, recordOid, textOid } from '../../types/oids.ts'
+import { lowerCase } from '../../types/string/letter-case.ts'
+import { trimBlanks } from '../../types/string/text.ts'
+import type { Type, TypeLookup } from '../../types/type.ts'
+import type { Catalog } from '../catalog.ts'
+import { defaultCollation, effectiveCollation, icuCompare, localeOf } from '../collations.ts'
 
 export type Compare = Type['compare']
 

@@ -2,6 +2,8 @@
 import { fastPath, threshold } from './knob.ts'
 
 export const storageKnobs = {
+  /** Shadowed keys that scans pass between two checks for a read-triggered compaction. */
+  readCompactionKeys: threshold(100_000, 2_000),
   /** A linear model predicts a key's block in an SSTable. */
   learnedIndex: fastPath(),
   /** Scans remember and skip spans of deleted keys. */
@@ -133,6 +135,7 @@ export const storageKnobs = {
 }
 
 export const storageProbes = [
+  'readCompaction',
   'learnedIndex',
   'deadSpans',
   'directCommits',

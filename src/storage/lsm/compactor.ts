@@ -10,6 +10,7 @@ import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { mergeTables, type Piece } from './compaction/merge.ts'
 import { type LevelInput, type Levels, overlapping, type Pick, type PickRules } from './compaction/pick.ts'
+import { ReadCompactions } from './compaction/read-compactions.ts'
 import { cutSlices, readPiece, type Slice } from './compaction/slice.ts'
 import { type Picker, pickers } from './compaction/strategy.ts'
 import type { LevelTable } from './level-table.ts'
@@ -36,6 +37,7 @@ export class Compactor {
   drained: () => void = () => {}
   /** By storage id: VACUUM FULL has asked for the space of the versions that were dead at the timestamp. */
   readonly vacuumed = new Map<number, Timestamp>()
+  readonly forReads = new ReadCompactions()
   compactions = 0
   /** Bytes of the SSTables written. */
   bytesCompacted = 0
@@ -54,7 +56,10 @@ export class Compactor {
   async once(byHand: boolean): Promise<boolean> {
     const { rules } = this.#settings
     const applied: PickRules = byHand ? { ...rules, ...everything } : { ...rules, isVacuumed: this.#isVacuumed }
-    const pick = this.#damagedPick() ?? this.#picker.next(this.#levels(), this.#collected(), applied)
+    const pick =
+      this.#damagedPick() ??
+      this.#picker.next(this.#levels(), this.#collected(), applied) ??
+      this.forReads.pick(this.#levels())
     if (pick === undefined) {
       for (const [storage, at] of this.vacuumed) if (at <= this.#collected()) this.vacuumed.delete(storage)
       return false

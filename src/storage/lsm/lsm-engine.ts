@@ -9,7 +9,7 @@
  * Not here: reading (lsm-reader.ts, merge-cursor.ts), tables on disk (table-set.ts), choosing compactions (compaction/).
  */
 
-import { assert, DbError, knobs, maxTimestamp, type Step, type Timestamp } from '../../base/index.ts'
+import { assert, DbError, knobs, maxTimestamp, type Step, storageOfKey, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
 import { diskFull } from '../ballast.ts'
@@ -331,7 +331,17 @@ export class LsmEngine implements Engine {
 
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {
     const skips = new SkipCounter(at, this.reads, options?.deletions ? undefined : this.#dead)
+    skips.storage = storageOfKey(span.start)
+    skips.onShadowed = this.#noteShadowed
     return this.#sources.cursor(this.#memtables, this.#set.version, span, at, options, skips)
+  }
+
+  readonly #noteShadowed = (storage: number, keys: number): void => {
+    const [{ forReads }, [memtable, frozen]] = [this.#compactor, this.#memtables]
+    if (!forReads.earn(storage, keys) || this.#closed || !this.commitsDirectly) return
+    const mayFlush = frozen === undefined && memtable.mayHold(storage)
+    if (mayFlush && forReads.picksFlush(metasOf(this.#set.version), storage, memtable.entries)) this.#freeze(0)
+    else this.#compacting.runNow()
   }
 
   versions(span: Span, after: Timestamp = -1): EngineCursor {

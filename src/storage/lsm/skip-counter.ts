@@ -7,9 +7,17 @@ import { keyLengthMask, type Run } from './run.ts'
 
 export type DeadSpanIndex = Pick<DeadSpans, 'minVersions' | 'generation' | 'boundAfter' | 'discover' | 'yield'>
 
+/** Estimate: a scan with fewer shadowed keys spends its time on its seeks. */
+const minShadowed = 64
+
 export class SkipCounter {
   /** Versions that the scan visited and did not return. */
   skipped = 0
+  /** Keys of a forward scan that a newer source had too, since the last report. */
+  shadowed = 0
+  /** Gets them, with the storage id at which the scan began. */
+  onShadowed: ((storage: number, keys: number) => void) | undefined
+  storage = 0
   #pauseAt = Number.MAX_SAFE_INTEGER
   readonly #dead: DeadSpanIndex | undefined
   readonly #totals: ReadCounts | undefined
@@ -42,6 +50,9 @@ export class SkipCounter {
   report(): void {
     if (this.#totals !== undefined) this.#totals.versionsSkipped += this.skipped - this.#reported
     this.#reported = this.skipped
+    if (this.shadowed < minShadowed) return
+    this.onShadowed?.(this.storage, this.shadowed)
+    this.shadowed = 0
   }
 
   /** Whether the sources should return to their cursor, which then calls `pause`. */

@@ -232,6 +232,7 @@ export class Source {
     this.#taken = true
     this.i++
     this.#skips.skipped++
+    this.#skips.shadowed++
     return this.settle()
   }
 

@@ -83,6 +83,8 @@ export const executorKnobs = {
   maxPlainSortRows: threshold(16, 1, 1e9),
   /** From this many rows on, a radix sort comes first. */
   minRadixSortRows: threshold(2048, 2, 1e9),
+  /** Rows from which a sort of collated text ranks its characters for abbreviated keys. */
+  minCollatedKeyRows: threshold(256, 4),
   /** Moves between two clock checks after which an insertion sort gives way to a merge sort. */
   maxInsertionSortMoves: threshold(4096, 4),
   /** Sorted rows that are gathered at once. */
@@ -177,6 +179,8 @@ export const executorKnobs = {
   postingTrialRounds: threshold(24, 1),
   /** Entries that an index scan reads at once, after its first batches. */
   maxIndexScanEntries: threshold(1024, 2),
+  /** Entries of a batch from which an index scan tries to fetch their rows with one cursor. At least 2. */
+  minDenseFetchRows: threshold(128, 2),
   /** Entries in its first batch. */
   firstIndexScanEntries: threshold(16, 1),
   /** Rows beyond twice its limit at which a top-N sort first drops rows. */
@@ -188,6 +192,8 @@ export const executorKnobs = {
 }
 
 export const executorProbes = [
+  'denseFetch',
+  'collatedKeysAbbreviated',
   'distinctParentChecks',
   'keyBatchAbandoned',
   'indexOnlyCascades',

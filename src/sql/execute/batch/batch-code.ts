@@ -16,6 +16,7 @@ import type { RowLayout } from '../../../encoding/index.ts'
 import { formulas } from '../../functions/number/formulas.ts'
 import type { Numeric } from '../../types/number/numeric.ts'
 import { numericTypmod } from '../../types/number/numeric-type.ts'
+import { uuidOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 import { type BatchExpr, type BatchInputs, columnsOf, type Form, firstJoinedColumn } from './batch-expression.ts'
@@ -27,7 +28,7 @@ export interface Piece {
   readonly code: string
   /** Code of a boolean; 'false' and 'true' when it is known. */
   readonly isNull: string
-  /** Where a text lies in b; else `bytes` are its bytes, or it is only a string. */
+  /** Where a text or UUID lies in b; else `bytes` are its bytes, or it is only a string. */
   readonly range?: readonly [from: string, to: string]
   readonly bytes?: string
   /** Of a text in a columnar block: the place that remembers its number among the group keys. */
@@ -52,7 +53,7 @@ function anyNull(pieces: readonly Piece[]): string {
 
 /** The value as the row tier has it, null for NULL. */
 export function nullable(p: Piece): string {
-  const value = p.range === undefined ? p.code : `text(b, ${p.range[0]}, ${p.range[1]})`
+  const value = p.range === undefined || p.form === 'value' ? p.code : `text(b, ${p.range[0]}, ${p.range[1]})`
   return p.isNull === 'false' || p.form === 'value'
     ? value
     : p.isNull === 'true'
@@ -380,8 +381,10 @@ export class BatchCode {
     }
     if (formOf(this.#access.types[column - 1].oid) === 'text')
       return { form: 'text', code: 'null', isNull: n, range: [from, to] }
-    const d = `d${column}`
-    this.add(`const ${d} = ${n} ? null : codecs[${column - 1}].decode(b, ${from}, ${to})`)
+    const [d, decoded] = [`d${column}`, `(${n} ? null : codecs[${column - 1}].decode(b, ${from}, ${to}))`]
+    if (this.#access.types[column - 1].oid === uuidOid)
+      return { form: 'value', code: decoded, isNull: n, range: [from, to] }
+    this.add(`const ${d} = ${decoded}`)
     return { form: 'value', code: d, isNull: n }
   }
 

@@ -8,12 +8,14 @@
  *   key      number   itself; a bigint: its number in `wide`, and a quarter
  *            boolean  0, 1
  *            text     its number in a dictionary
+ *            value    a UUID: likewise
  *            NULL     −0.5
  *
  * Not here: which rows go where (batch-aggregate.ts, batch-kernel.ts).
  */
 import type { Wide } from '../../functions/aggregate/accumulators.ts'
 import type { Value } from '../../types/type.ts'
+import { UuidDictionary } from '../uuid-map.ts'
 import type { Form } from './batch-expression.ts'
 import { TextDictionary } from './text-dictionary.ts'
 
@@ -37,7 +39,7 @@ export class BatchGroups {
   readonly wide: Wide = new Map()
   /** By call: objects of groups, for aggregates that need more than doubles. */
   readonly objects: (any[] | undefined)[]
-  readonly texts: readonly (TextDictionary | undefined)[]
+  readonly texts: readonly (TextDictionary | UuidDictionary | undefined)[]
   readonly #forms: readonly Form[]
   readonly #wideKeys: bigint[] = []
   readonly #wideNumbers = new Map<bigint, number>()
@@ -61,7 +63,9 @@ export class BatchGroups {
     this.acc = new Float64Array(firstCapacity * this.stride)
     this.slots = new Int32Array(2 * firstCapacity).fill(-1)
     this.mask = 2 * firstCapacity - 1
-    this.texts = forms.map((form) => (form === 'text' ? new TextDictionary() : undefined))
+    this.texts = forms.map((form) =>
+      form === 'text' ? new TextDictionary() : form === 'value' ? new UuidDictionary() : undefined,
+    )
     this.objects = objects.map((wanted) => (wanted ? [] : undefined))
     const calls = objects.flatMap((wanted, call) => (wanted ? [call] : []))
     this.#objectBytes = 64 * calls.length
@@ -106,6 +110,7 @@ export class BatchGroups {
       case 'boolean':
         return code === 1
       case 'text':
+      case 'value':
         return this.texts[k]!.text(code)
       default:
         return Number.isInteger(code) || !Number.isFinite(code) ? code : this.#wideKeys[Math.floor(code)]

@@ -233,7 +233,7 @@ function emitKey(code: BatchCode, key: BatchExpr, k: number, isOnly: boolean): s
   const p = code.emit(key)
   let own = p.code
   if (p.form === 'boolean') own = `(${p.code} ? 1 : 0)`
-  else if (p.form === 'text')
+  else if (p.form !== 'number')
     own = p.range === undefined ? `texts[${k}].numberOf(${p.code})` : `texts[${k}].number(b, ${p.range.join(', ')})`
   if (p.groupKey !== undefined && isOnly) own = `(${p.groupKey} >= 0 ? ${p.groupKey} : (${p.groupKey} = ${own}))`
   code.add(`const k${k} = ${p.isNull === 'false' ? own : `${p.isNull} ? ${nullKey} : ${own}`}`)

@@ -14,6 +14,7 @@ import type { Eval, Execution } from '../execution.ts'
 import type { JoinTable } from '../join/join-table.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
 import type { BatchedScan } from '../scan/scan.ts'
+import type { UuidMap } from '../uuid-map.ts'
 
 /** An operator's rows in batches. A consumer uses either these or the operator's `next`, but may switch between batches. */
 export interface BatchSource {
@@ -130,6 +131,28 @@ export class RowBatch {
       const start = valueStart[rows[i]]
       const isQuick = isInt4 && view.getUint16(start) === id && (bytes[start + nullByte] & nullBit) === 0
       out[i] = isQuick ? view.getInt32(start + offset) : access.read(column, bytes, view, start)
+    }
+  }
+
+  /** Looks up a scanned UUID column of all rows, where it is stored. NULL gives -1. */
+  findUuids(register: number, map: UuidMap, out: Int32Array): void {
+    const { count, rows } = this
+    const { access, columns, registers } = this.scan.decoder!
+    const column = columns[registers.indexOf(register)]
+    const { slabs, slab, valueStart } = this.scan.batch
+    for (let i = 0; i < count; i++) {
+      const { bytes, view } = slabs[slab[rows[i]]]
+      const start = valueStart[rows[i]]
+      const id = view.getUint16(start)
+      // The id of a row with out-of-line values is beyond the layouts.
+      const position = id < access.layouts.length ? access.positionsOf[id][column - 1] : -1
+      if (position < 0 || bytes[start + 2 + (position >> 3)] & (1 << (position & 7))) {
+        const value = access.read(column, bytes, view, start)
+        out[i] = value === null ? -1 : map.get(value)
+      } else {
+        const { endsStart, offsets, variableStart } = access.layouts[id]
+        out[i] = map.find(bytes, start + variableStart + view.getUint32(start + endsStart + 4 * offsets[position]) - 16)
+      }
     }
   }
 

@@ -5,6 +5,7 @@
  */
 
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { uuidOid } from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { Condition } from '../operators/basic.ts'
@@ -71,7 +72,8 @@ export class HashJoin extends Join {
     this.requireKeyed(needed, this.keys, this.condition)
   }
   open(x: Execution): void {
-    this.table = new JoinTable(this.rightKept, this.#outer)
+    const hasUuidKeys = this.keys.length === 1 && this.keys[0].left.type.oid === uuidOid
+    this.table = new JoinTable(this.rightKept, this.#outer, hasUuidKeys)
     this.#built = false
     this.#opened = false
     this.#chain = -1

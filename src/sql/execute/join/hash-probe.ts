@@ -107,6 +107,11 @@ export class HashProbe implements BatchSource {
     const keys = this.#keys
     if (this.#heads.length === 0) this.#heads = new Int32Array(batchCapacity)
     const heads = this.#heads
+    this.#left = 0
+    this.#leftCount = left.count
+    this.#join.leftRows += left.count
+    if (table.uuids !== undefined && left.joined(parts[0].register!) === undefined)
+      return left.findUuids(parts[0].register!, table.uuids, heads)
     for (let k = 0; k < parts.length; k++) left.gather(parts[k].register!, keys[k])
     const [first] = keys
     for (let i = 0; i < left.count; i++) {
@@ -116,9 +121,6 @@ export class HashProbe implements BatchSource {
       first[i] = keyValue(x, parts)
     }
     table.findAll(first, left.count, heads)
-    this.#left = 0
-    this.#leftCount = left.count
-    this.#join.leftRows += left.count
   }
 
   /** Fills the batch with the matches of the next left rows. */

@@ -16,6 +16,7 @@
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import { isShort, KeyMap } from '../key-map.ts'
+import { UuidMap } from '../uuid-map.ts'
 
 const none = -1
 
@@ -30,14 +31,18 @@ export class JoinTable {
   #slots = new Int32Array(0)
   /** How far right a hash goes to be the number of a slot. */
   #shift = 0
-  readonly #others = new KeyMap<number>()
+  readonly #others: KeyMap<number> | UuidMap
+  /** The first row of each key, if the keys are UUIDs. */
+  readonly uuids: UuidMap | undefined
   /** The newest row that has no key. */
   #keyless = none
   #matched: Uint8Array | undefined
   rows = 0
 
   /** @param marks whether it must be told which rows have matched. */
-  constructor(registers: readonly number[], marks: boolean) {
+  constructor(registers: readonly number[], marks: boolean, hasUuidKeys = false) {
+    this.uuids = hasUuidKeys ? new UuidMap() : undefined
+    this.#others = this.uuids ?? new KeyMap()
     this.#registers = registers
     this.width = registers.length
     if (marks) this.#matched = new Uint8Array(256)
@@ -99,11 +104,11 @@ export class JoinTable {
   findAll(keys: readonly unknown[], count: number, rows: Int32Array): void {
     let hasShort = false
     for (let i = 0; i < count; i++) {
-      const isLater = isShort(keys[i])
+      const isLater = this.uuids === undefined && isShort(keys[i])
       hasShort ||= isLater
       rows[i] = isLater || keys[i] === undefined ? none : this.find(keys[i])
     }
-    if (hasShort) this.#others.getAll(keys, count, rows)
+    if (hasShort && this.#others instanceof KeyMap) this.#others.getAll(keys, count, rows)
   }
 
   after(row: number): number {

@@ -21,7 +21,9 @@ export class KeySort {
   #preparing: Generator<void, void, void> | undefined
   readonly #abbreviations: readonly KeyAbbreviation[]
   readonly #cell: (row: number, key: number) => Value
-  readonly #compare: (a: number, b: number) => number
+  #compare: (a: number, b: number) => number
+  /** Set while the keys may contradict `#compare`: the rows before this one are verified. */
+  #verified: number | undefined
   /** The length of the sorted runs. */
   #run = 1
   /** The merge in progress: the start of its pair of runs, their heads, and the output position. */
@@ -57,14 +59,29 @@ export class KeySort {
       if (this.#out === count) this.#startPass()
       if (count > knobs.sortRowsPerClockCheck && slice.spent) return YIELD
     }
+    for (const { order } = this; this.#verified !== undefined && this.#verified < count; ) {
+      const i = this.#verified++
+      if (this.#keys[i - 1] !== this.#keys[i] && this.#compare(order[i - 1], order[i]) >= 0) return this.#correct(slice)
+      if (i % knobs.sortRowsPerClockCheck === 0 && slice.spent) return YIELD
+    }
     this.#keys = this.#nextKeys = noKeys
     return END
+  }
+
+  /** Merges again without the estimated keys. Runs that are already in order cost one comparison. */
+  #correct(slice: Slice): Step {
+    const compare = this.#compare
+    this.#compare = (a, b) => compare(a, b) || a - b
+    this.#keys.fill(0)
+    this.#verified = undefined
+    this.#run = this.#right = 1
+    return this.step(slice)
   }
 
   *#prepare(slice: Slice): Generator<void, void, void> {
     const { order } = this
     for (let row = 0; row < order.length; row++) order[row] = row
-    yield* packKeys(this.#keys, this.#nextKeys, this.#abbreviations, this.#cell, slice)
+    if (yield* packKeys(this.#keys, this.#nextKeys, this.#abbreviations, this.#cell, slice)) this.#verified = 1
     if (order.length < knobs.minRadixSortRows) return
     const sorted = yield* presort({ keys: this.#keys, order }, { keys: this.#nextKeys, order: this.#nextOrder }, slice)
     if (sorted.order !== order) this.#swap()

@@ -2,6 +2,7 @@
 import { knobs } from '../../../base/index.ts'
 import type { Abbreviate } from '../../types/abbreviation.ts'
 import type { Value } from '../../types/type.ts'
+import { collatedAbbreviator } from './collated-abbreviation.ts'
 
 export interface Slice {
   readonly spent: boolean
@@ -12,6 +13,10 @@ export interface KeyAbbreviation {
   readonly abbreviate: Abbreviate
   /** See `abbreviatesIntegers`. */
   readonly isInteger: boolean
+  /** Set for collated text, whose `abbreviate` only places NULL. `directed` makes another one from an estimate. */
+  readonly collation?:
+    | { readonly compare: (a: string, b: string) => number; directed(own: Abbreviate): Abbreviate }
+    | undefined
 }
 
 interface Extent {
@@ -24,7 +29,7 @@ interface Extent {
 function abbreviateRows(
   out: Float64Array,
   from: number,
-  { abbreviate }: KeyAbbreviation,
+  abbreviate: Abbreviate,
   cell: (row: number) => Value,
   extent: Extent,
 ): void {
@@ -41,7 +46,7 @@ function abbreviateRows(
 
 /**
  * Abbreviates several keys as one number. Each integer key takes the digits that its range needs. The first key that is
- * not exact, or does not fit, is scaled to the digits that are left.
+ * not exact, or does not fit, is scaled to the digits that are left. Returns whether the result is only an estimate.
  */
 export function* packKeys(
   packed: Float64Array,
@@ -49,26 +54,33 @@ export function* packKeys(
   keys: readonly KeyAbbreviation[],
   cell: (row: number, key: number) => Value,
   slice: Slice,
-): Generator<void, void, void> {
+): Generator<void, boolean, void> {
   let room = 2 ** 52
   for (const [k, key] of keys.entries()) {
     const extent = { least: Number.POSITIVE_INFINITY, most: Number.NEGATIVE_INFINITY, isExact: key.isInteger }
     const cellOf = (row: number): Value => cell(row, k)
+    const collation = packed.length < knobs.minCollatedKeyRows ? undefined : key.collation
+    const estimate = collation && (yield* collatedAbbreviator(packed.length, cellOf, collation.compare, slice))
+    const abbreviate = estimate === undefined ? key.abbreviate : collation!.directed(estimate)
     for (let from = 0; from < packed.length; from += knobs.sortKeysPerClockCheck) {
-      abbreviateRows(scratch, from, key, cellOf, extent)
+      abbreviateRows(scratch, from, abbreviate, cellOf, extent)
       if (slice.spent) yield
     }
     const { least, most } = extent.least > extent.most ? { least: 0, most: 0 } : extent
     // Two more for the infinite keys.
     const fits = extent.isExact && most - least + 3 <= room
-    if (k === 0 && !fits) return packed.set(scratch)
+    if (k === 0 && !fits) {
+      packed.set(scratch)
+      return estimate !== undefined
+    }
     const size = fits ? most - least + 3 : Math.floor(room)
     const scale = fits || least === most ? 1 : (size - 3) / (most - least)
-    if (!Number.isFinite(scale) || scale <= 0) return
+    if (!Number.isFinite(scale) || scale <= 0) break
     appendDigits(packed, scratch, size, least, scale)
     room /= size
-    if (!fits || room < 16) return
+    if (!fits || room < 16) return estimate !== undefined
   }
+  return false
 }
 
 function appendDigits(packed: Float64Array, keys: Float64Array, size: number, least: number, scale: number): void {

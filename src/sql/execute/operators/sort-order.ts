@@ -1,6 +1,6 @@
 /** The order that sort keys put on values and rows. */
 
-import { abbreviatesIntegers, abbreviatorOf } from '../../types/abbreviation.ts'
+import { type Abbreviate, abbreviatesIntegers, abbreviatorOf } from '../../types/abbreviation.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { KeyAbbreviation } from './sort-keys.ts'
 
@@ -58,13 +58,15 @@ export function abbreviationsOf(keys: readonly SortKey[]): KeyAbbreviation[] {
   const found: KeyAbbreviation[] = []
   for (const { type, descending, nullsFirst } of keys) {
     const abbreviate = abbreviatorOf(type)
-    if (abbreviate === undefined) break
+    if (abbreviate === undefined && type.category !== 'S') break
     const sign = descending ? -1 : 1
     const ofNull = nullsFirst ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
-    found.push({
-      abbreviate: (value) => (value === null ? ofNull : sign * abbreviate(value)),
-      isInteger: abbreviatesIntegers(type),
-    })
+    const directed =
+      (own: Abbreviate): Abbreviate =>
+      (value) =>
+        value === null ? ofNull : sign * own(value)
+    const collation = abbreviate === undefined ? { compare: type.compare.bind(type), directed } : undefined
+    found.push({ abbreviate: directed(abbreviate ?? (() => 0)), isInteger: abbreviatesIntegers(type), collation })
   }
   return found
 }

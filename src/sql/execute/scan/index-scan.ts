@@ -13,6 +13,7 @@ import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import type { IndexAccess, KeyCodec } from '../tables.ts'
 import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
+import { DenseFetch } from './dense-fetch.ts'
 import { EntryReader } from './entry-reader.ts'
 import { rowKeyOf } from './key-scan.ts'
 import { MergingCursor } from './merging-cursor.ts'
@@ -74,6 +75,8 @@ export class IndexScan extends BatchedScan {
   #bound = false
   #window: RowWindow | undefined
   #windowRows = 0
+  /** For the current batch of entries. Null if it has none, undefined until its first row is fetched. */
+  #dense: DenseFetch | null | undefined
   /** The engine's count when the last batch of entries began. */
   #blocksRead = 0
   /** For the unique case: the key of the next look-up, once the one before is done. */
@@ -157,6 +160,12 @@ export class IndexScan extends BatchedScan {
   close(): void {
     this.#window = undefined
     this.#closeCursor()
+    this.#closeDense()
+  }
+
+  #closeDense(): void {
+    this.#dense?.cursor.close()
+    this.#dense = undefined
   }
 
   #closeCursor(): void {
@@ -324,6 +333,8 @@ export class IndexScan extends BatchedScan {
         this.at++
         return ROW
       }
+      const fetched = this.#isRemote || this.#dense === null ? END : this.#fetchDense(x, i)
+      if (fetched !== END) return fetched
       const key = this.#rowKeyOf(bytes, batch.valueStart[i], batch.valueEnd[i])
       if (this.#isRemote && x.tx.want(key)) this.#wantLaterRows(x)
       const step = this.fetchRow(x, key)
@@ -333,8 +344,25 @@ export class IndexScan extends BatchedScan {
     }
   }
 
+  /** Returns END if the row has to be fetched by its key. */
+  #fetchDense(x: Execution, i: number): Step {
+    const dense = (this.#dense ??= DenseFetch.open(x, this.options.access.descriptor.storage, this.batch) ?? null)
+    const step = dense?.find(x, this.batch, i) ?? END
+    if (step !== ROW) return step
+    const {
+      at,
+      cursor: { batch },
+    } = dense!
+    if (hasOutOfLine(batch.slabs[batch.slab[at]].bytes, batch.valueStart[at])) return END
+    this.load(x, at, this.decoder!, batch)
+    dense!.at++
+    this.at++
+    return ROW
+  }
+
   /** The next entries of the index, or rows when it is the table's own order. */
   fill(x: Execution, acceptsColumns = false): Step {
+    this.#closeDense()
     if (!this.#bound) this.#bind(x)
     for (;;) {
       if (this.#cursor === undefined) {
@@ -377,8 +405,7 @@ export class IndexScan extends BatchedScan {
     return new MergingCursor(ranges, reverse)
   }
 
-  load(x: Execution, i: number, decoder = this.decoder!): void {
-    const { batch } = this
+  load(x: Execution, i: number, decoder = this.decoder!, batch = this.batch): void {
     const slab = batch.slabs[batch.slab[i]]
     decoder.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
     if (this.wantsPseudo)

@@ -32,7 +32,7 @@ import type { AggregateCode } from '../../functions/function.ts'
 import { formulas } from '../../functions/number/formulas.ts'
 import type { Aggregate, Expr, Func } from '../../query.ts'
 import { arrayOf } from '../../types/container/array.ts'
-import { firstUserOid } from '../../types/oids.ts'
+import { firstUserOid, uuidOid } from '../../types/oids.ts'
 import { foldingOf } from '../expressions/collation.ts'
 import { callable, compile, typeOf } from '../expressions/compile.ts'
 import { withCaseValue } from '../expressions/constant-folding.ts'
@@ -125,7 +125,12 @@ export function aggregateProgram(
   const { inputs, tests } = source === undefined ? batch : { inputs: new BatchInputs(true), tests: [] }
   const ownKeys = all(scope.query.groupBy.map((e) => understand(registers, inputs, scope, groupingKey(e))))
   // Equality of keys must be that of doubles or bytes: of floats there are two zeros.
-  if (!ownKeys?.every((e, i) => e.form !== 'value' && !floats.has(keys[i].type.oid) && !keys[i].type.fold))
+  if (
+    !ownKeys?.every(
+      (e, i) =>
+        (e.form !== 'value' || keys[i].type.oid === uuidOid) && !floats.has(keys[i].type.oid) && !keys[i].type.fold,
+    )
+  )
     return undefined
   const ownCalls = all(aggregates.map((a, i) => batchCall(registers, inputs, scope, a, calls[i].code)))
   return ownCalls && { access, inputs, tests, keys: ownKeys, calls: ownCalls, gathers: remote !== undefined }

@@ -28,7 +28,7 @@ function* needsOf(catalog: Catalog, table: RelationDescriptor): Iterable<Need> {
   for (const { type, name } of table.constraints)
     if (type in constraintNeeds) yield [constraintNeeds[type][0], `${constraintNeeds[type][1]} "${name}"`]
   for (const { child, constraint } of referencesTo(catalog, table.oid))
-    yield ['foreignKeys', `foreign key "${constraint.name}" of "${child.name}"`]
+    if (child.oid !== table.oid) yield ['foreignKeys', `foreign key "${constraint.name}" of "${child.name}"`]
   for (const { name } of catalog.triggersOf(table.oid)) yield ['triggers', `trigger "${name}"`]
   for (const { name } of table.rules ?? []) yield ['rules', `rule "${name}"`]
   for (const { name } of table.statisticsObjects ?? []) yield ['statistics', `statistics object "${name}"`]

@@ -78,3 +78,12 @@ test('writes exceed the memory of sessions', async (t) => {
     assert.deepEqual(await column(db, `select sum(n)::int from ${table} where v like 'y%'`), [700])
   }
 })
+
+test('each statement changes a spilled row once', async (t) => {
+  const db = await session(await start(t, schema, { leaderlessSpillBytes: 1 }, 1), 1)
+  for (const table of ['quorum_t', 'local_t']) {
+    const add = `update ${table} set n = n + 1 from generate_series(0, 9) i where id = i % 5`
+    await db.query(`insert into ${table} select generate_series(0, 4), '', 0; ${add}; ${add}`)
+    assert.deepEqual(await column(db, `select sum(n)::int from ${table}`), [10])
+  }
+})

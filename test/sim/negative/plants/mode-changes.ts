@@ -3,6 +3,7 @@ import type { Plant } from '../plant.ts'
 
 const changes = 'test/sql/modes/mode-changes.test.ts'
 const queries = 'test/sql/local/queries.test.ts'
+const spills = 'test/sql/modes/spilled-writes.test.ts'
 const serving = 'test/events/serving.test.ts'
 
 function bug(name: string, breaks: string, test: string, guards: RegExp, [file, find, replace]: string[]): Plant {
@@ -93,18 +94,16 @@ export const modeChangePlants: readonly Plant[] = [
     /an index of a merging/,
     ['modes/local/local-index.ts', '!merging || bound', 'true || bound'],
   ),
-  bug('spilled-keys-forgotten', 'A large insert accepts a key twice.', queries, /exceeds the memory/, [
+  bug('spilled-keys-forgotten', 'A large join updates a row twice.', spills, /spilled row once/, [
     'modes/write-buffer.ts',
     ' ?? this.#spilled(table, key).at(-1)',
     '',
   ]),
-  bug(
-    'spilled-row-split',
-    'Increments of one row in two spilled runs count once.',
-    'test/sql/modes/spilled-writes.test.ts',
-    /random transactions|exceed the memory/,
-    ['modes/local/local-commit.ts', '!this.#writes.isTracked(store)', 'true'],
-  ),
+  bug('spilled-row-split', 'Increments of one row in two spilled runs count once.', spills, /spilled row once/, [
+    'modes/local/local-commit.ts',
+    '!this.#writes.isTracked(store)',
+    'true',
+  ]),
   bug('local-live-query-stale', "A live query misses a local table's events.", queries, /live queries/, [
     'operations/live/live-query.ts',
     'this.#hasOutsideChanges = true',

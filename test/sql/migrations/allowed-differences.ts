@@ -20,6 +20,7 @@ export const isPostgresLimit = (theirs: Outcome, step: string): boolean =>
     theirs,
     /^cannot (recursively add identity column|add NOT VALID foreign key on partitioned)/,
     /^could not (determine which collation|identify a comparison function)/,
+    /^unrecognized node type/,
   )
 
 /** PostgreSQL takes a detached partition's key for inheritable, and fails to drop it from a child, which never had it. */

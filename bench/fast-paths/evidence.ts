@@ -59,7 +59,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         steadyExpressions: 'count under row security',
         indexUnion: 'either of two keys',
         simpleExpressions: 'loop over a query',
-        'stagedSortRows=1': 'moving average',
         'maxHashedKeyLength=0': 'count under row security',
       },
       samples: { copyCellParsers: 'COPY, for each row (directed)', incrementalLiveQueries: 'live sum (directed)' },

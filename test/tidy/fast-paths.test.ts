@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { counted, readLeases, timed } from '../../bench/fast-paths/evidence.ts'
+import { readResults } from '../../bench/results.ts'
 import { isolationSwitches } from '../../bench/traffic/neighbours.ts'
 import { knobs } from '../../src/base/index.ts'
 import { read } from './rules.ts'
@@ -35,4 +36,23 @@ test('the benchmark measures every path of the table that exists for speed', () 
     [...measured, ...isolationSwitches, 'learnedIndex', 'slowStatementReplan'].sort(),
     listed(page).sort(),
   )
+})
+
+/** Returns the paths whose published gain is under 10 %, and for which the page has no cliff. */
+function unjustified(text: string): string[] {
+  const cliffs = [...text.matchAll(/^\| `(\w+)` \|.* (\d+) \| (\d+) \|$/gm)].filter(
+    ([, , on, off]) => Number(off) >= 2 * Number(on),
+  )
+  return ['fast-paths.json', 'fast-path-counts.json']
+    .flatMap((file) => readResults().get(file)!.figures)
+    .flatMap(({ row, ratio }) => (ratio! >= 1.1 ? [] : row.split('`')[1]))
+    .filter((path) => !cliffs.some(([, name]) => name === path))
+}
+
+test('every published path gains 10 %, or prevents a cliff', () => {
+  assert.deepEqual(unjustified(page), [])
+})
+
+test('planted: a path whose cliff is too low is reported', () => {
+  assert.deepEqual(unjustified(page.replace('| 1 | 50 |', '| 30 | 50 |')), ['listTemplates'])
 })

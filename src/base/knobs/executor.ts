@@ -87,8 +87,6 @@ export const executorKnobs = {
   minCollatedKeyRows: threshold(256, 4),
   /** Moves between two clock checks after which an insertion sort gives way to a merge sort. */
   maxInsertionSortMoves: threshold(4096, 4),
-  /** Sorted rows that are gathered at once. */
-  stagedSortRows: threshold(32, 2),
   /** Buffer of a sort that has exceeded work_mem. */
   spilledSortBufferBytes: threshold(1 << 20, 4096),
   /** Sort keys that are packed between two checks of the time slice. */

@@ -27,10 +27,6 @@ export class SortBuffer {
   readonly #chunks: Value[][] = []
   #sort: KeySort | undefined
   #order: ArrayLike<number> | undefined
-  /** The values of the sorted rows [stagedFrom, stagedTo). */
-  readonly #staged: Value[] = [null]
-  #stagedFrom = 0
-  #stagedTo = 0
 
   constructor(layout: SortLayout) {
     this.#layout = layout
@@ -67,25 +63,10 @@ export class SortBuffer {
   /** Copies value `i` of the `n`th sorted row to `out[targets[i]]`, or to `out[i]`. */
   read(n: number, out: Value[], targets?: readonly number[]): void {
     const { width } = this.#layout
-    if (n < this.#stagedFrom || n >= this.#stagedTo) this.#stage(n)
-    const staged = this.#staged
-    const start = (n - this.#stagedFrom) * width
-    for (let i = 0; i < width; i++) out[targets === undefined ? i : targets[i]] = staged[start + i]
-  }
-
-  /** Sorted rows lie anywhere in memory. Copying several in one loop overlaps their cache misses. */
-  #stage(from: number): void {
-    const { width } = this.#layout
-    const order = this.#order!
-    const staged = this.#staged
-    const to = Math.min(this.count, from + knobs.stagedSortRows)
-    for (let n = from, at = 0; n < to; n++) {
-      const chunk = this.#chunks[order[n] >>> chunkBits]
-      const start = (order[n] & chunkMask) * width
-      for (let i = 0; i < width; i++) staged[at++] = chunk[start + i]
-    }
-    this.#stagedFrom = from
-    this.#stagedTo = to
+    const row = this.#order![n]
+    const chunk = this.#chunks[row >>> chunkBits]
+    const start = (row & chunkMask) * width
+    for (let i = 0; i < width; i++) out[targets === undefined ? i : targets[i]] = chunk[start + i]
   }
 
   #cell(row: number, position: number): Value {

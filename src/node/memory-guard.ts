@@ -32,7 +32,8 @@ export class MemoryGuard {
     const growth = heapBytes + bufferBytes - this.#baseline
     if (growth < 0) this.#baseline += growth
     // The further the process is over its budget, the less garbage it tolerates.
-    const resident = growth > total * knobs.overBudgetGarbageShare ? this.#residentBytes(now, heapBytes + bufferBytes, total) : 0
+    const resident =
+      growth > total * knobs.overBudgetGarbageShare ? this.#residentBytes(now, heapBytes + bufferBytes, total) : 0
     const isOverBudget = resident > (growth > total * knobs.nearBudgetGarbageShare ? 0.9 : 1.08) * total
     if (!isOverBudget && !(heapBytes > heapLimit && growth > heapLimit / 10)) return
     probe('collectionForced')

@@ -118,9 +118,11 @@ export class RegNames implements CatalogNames {
           ? formatType(context, oid, -2)
           : String(oid)
       case 'regnamespace':
-        return quoteIdentifier(schemaName(names, oid))
-      case 'regrole':
-        return quoteIdentifier(names.catalog.role(oid)?.name ?? String(oid))
+      case 'regrole': {
+        const name = kind === 'regrole' ? names.catalog.role(oid)?.name : schemaName(names, oid)
+        // The OID of a dropped object has no quotes, so that it reads back.
+        return name === undefined || name === String(oid) ? String(oid) : quoteIdentifier(name)
+      }
       case 'regproc':
       case 'regprocedure': {
         const row = functionRow(context, oid)

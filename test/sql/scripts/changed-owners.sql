@@ -25,3 +25,6 @@ drop role ledger_reader
 
 drop owned by ledger_reader, ledger_owner;
 drop role ledger_reader, ledger_owner
+
+-- The OID of a missing role or schema reads back from its text.
+select 24::regrole::text::regrole, 24::regnamespace::text::regnamespace

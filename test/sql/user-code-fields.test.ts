@@ -64,6 +64,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'PublishedTable.where': 'caller',
   'RelationDescriptor.emptiedStorage': 'none',
   'RelationDescriptor.job': 'none',
+  'RelationDescriptor.disabledKeys': 'none',
   'RelationDescriptor.modeChange': 'none',
   'RelationDescriptor.replacedStorages': 'none',
   'RelationDescriptor.storages': 'none',

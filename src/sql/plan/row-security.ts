@@ -36,7 +36,10 @@ type Command = 'r' | 'a' | 'w' | 'd'
 
 /** Whose rights count for what a view reads. */
 export function viewReader(scope: PlanScope, view: RelationDescriptor | undefined): Rights {
-  const own = scope.builder.context.names.rights
+  return readerOf(scope.builder.context.names.rights, view)
+}
+
+function readerOf(own: Rights, view: RelationDescriptor | undefined): Rights {
   const owner = view === undefined ? undefined : own.catalog.role(view.owner)
   const invokes = owner === undefined || isInvoker(view!)
   return invokes ? own : new Rights(own.catalog, owner)
@@ -151,14 +154,45 @@ function over(table: RelationDescriptor, entry: number, test: Expr): Expr {
 
 /** Checks that the role may read what the tests read, and that they do not end up at the table again, also through views. */
 function checkTests(scope: PlanScope, rights: Rights, table: RelationDescriptor, tests: readonly Expr[]): void {
-  const seen = new Set([table.oid])
+  const { visit } = policyWalker(scope.builder.context.names.rights, new Set([table.oid]), checkRights)
+  for (const test of tests) visit(test, rights, true)
+}
+
+/** Whether planning a statement would fail for a policy that reaches its own table. */
+export function hasPolicyCycle(rights: Rights, query: Query): boolean {
+  try {
+    policyWalker(rights, new Set(), () => {}).visitQuery(query, rights)
+    return false
+  } catch (error) {
+    if (error instanceof DbError && error.code === 'invalid_object_definition') return true
+    throw error
+  }
+}
+
+interface PolicyWalker {
+  visit(e: Expr, reader: Rights, isPolicy: boolean): void
+  visitQuery(query: Query, reader: Rights): void
+}
+
+const commandOf: Partial<Record<Query['command'], Command>> = { insert: 'a', update: 'w', delete: 'd' }
+
+/** @param seen the tables whose policies are being expanded */
+function policyWalker(
+  rights: Rights,
+  seen: Set<number>,
+  checkSubquery: (reader: Rights, query: Query) => void,
+): PolicyWalker {
   const visitQuery = (query: Query, reader: Rights): void => {
-    for (const e of query.entries) {
+    for (const [at, e] of query.entries.entries()) {
       const inner = e.kind === 'relation' ? rights.catalog.relation(e.relation) : undefined
       if (inner !== undefined) refuseCycle(rights.catalog, inner)
-      if (inner?.relkind === 'v' && inner.view !== undefined) visitQuery(inner.view, viewReader(scope, inner))
+      if (inner?.relkind === 'v' && inner.view !== undefined) visitQuery(inner.view, readerOf(rights, inner))
       if (inner === undefined || !isSecured(reader, inner)) continue
-      const subqueries = rulesFor(reader, inner, 'r', false).filter((r) => contains(r.test, 'sublink'))
+      const write = at === query.modify?.target ? commandOf[query.command] : undefined
+      const rules = write === undefined || readsTarget(query) ? rulesFor(reader, inner, 'r', false) : []
+      if (write !== undefined) rules.push(...rulesFor(reader, inner, write, write === 'a'))
+      if (write === 'w') rules.push(...rulesFor(reader, inner, write, true))
+      const subqueries = rules.filter((r) => contains(r.test, 'sublink'))
       if (subqueries.length === 0) continue
       if (seen.has(inner.oid))
         throw new DbError(
@@ -174,12 +208,12 @@ function checkTests(scope: PlanScope, rights: Rights, table: RelationDescriptor,
   }
   const visit = (e: Expr, reader: Rights, isPolicy: boolean): void => {
     if (e.kind === 'sublink') {
-      if (isPolicy) checkRights(reader, e.query)
+      if (isPolicy) checkSubquery(reader, e.query)
       visitQuery(e.query, reader)
     }
     forEachChild(e, (child) => visit(child, reader, isPolicy))
   }
-  for (const test of tests) visit(test, rights, true)
+  return { visit, visitQuery }
 }
 
 /** Whether a test has a subquery, or calls a user's function that may have one. */

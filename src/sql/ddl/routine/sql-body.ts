@@ -14,9 +14,11 @@ import { bodyStatement } from '../../bind/stored-statement.ts'
 import { formatType } from '../../bind/type-name.ts'
 import { liveColumns } from '../../catalog/column-order.ts'
 import { type FunctionDescriptor, inputsOf, type SqlBody } from '../../catalog/descriptors.ts'
+import { leniency } from '../../parse/lenient-syntax.ts'
 import type { Node } from '../../parse/parser.ts'
 import { describe } from '../../parse/statement-names.ts'
 import { bindQuotedBody, isProcedural } from '../../plan/expressions/routine.ts'
+import { hasPolicyCycle } from '../../plan/row-security.ts'
 import type { Expr, Query } from '../../query.ts'
 import { isQuery } from '../../session/statements/statements.ts'
 import { recordOid, voidOid } from '../../types/oids.ts'
@@ -56,7 +58,9 @@ export function warnOfQuotedBody(session: DdlContext, f: FunctionDescriptor): vo
   if (isProcedural(f) || f.args.some((a) => isPolymorphic(a.type))) return
   const context = session.bindContext(f.body, new ParameterTypes([], false))
   try {
-    checkResult(context, f, bindQuotedBody(context, f).at(-1))
+    const statements = bindQuotedBody(context, f)
+    checkResult(context, f, statements.at(-1))
+    for (const query of statements) warnOfPolicyCycle(session, query)
   } catch (error) {
     if (!(error instanceof DbError) || /^(08|40|5[378]|XX)/.test(error.sqlstate)) throw error
     session.notice(`the body of "${f.name}" is invalid: ${error.message}`, 'WARNING', {
@@ -65,6 +69,12 @@ export function warnOfQuotedBody(session: DdlContext, f: FunctionDescriptor): vo
       hint: 'Calls fail until this is corrected. SET check_function_bodies = off skips the check.',
     })
   }
+}
+
+/** The function works for the roles to which the policy does not apply. */
+function warnOfPolicyCycle(session: DdlContext, query: Query): void {
+  if (hasPolicyCycle(session.rights, query))
+    session.notice(leniency('a function body that meets a recursive policy'), 'WARNING')
 }
 
 function bindStatement(session: DdlContext, context: BindContext, node: Node): Query {
@@ -76,7 +86,7 @@ function bindStatement(session: DdlContext, context: BindContext, node: Node): Q
   const query =
     kind === 'SelectStmt' ? bindSelectNode(context, undefined, node, true) : bindModifyNode(context, undefined, node)
   if (session.settings.on('check_function_bodies'))
-    bodyStatement({ ...context, isStored: false, skipsArbiters: true }, query)
+    warnOfPolicyCycle(session, bodyStatement({ ...context, isStored: false, skipsArbiters: true }, query))
   return stripped(session, query)
 }
 

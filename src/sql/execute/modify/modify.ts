@@ -249,6 +249,24 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     yield* requireRules(x, rules)
   }
 
+  /** Completes and checks a row. As in PostgreSQL, a violated policy is reported before a violated constraint of the table. */
+  protected *completeUnder(
+    rules: readonly RowRule[],
+    x: Execution,
+    values: Value[],
+    before?: readonly Value[],
+    columns?: readonly number[],
+  ): Writing {
+    try {
+      yield* this.options.writer.completing(x, values, before, columns)
+    } catch (error) {
+      if (error instanceof DbError && /^235(02|14)/.test(error.sqlstate) && error.table !== undefined)
+        yield* this.checkPolicies(x, values, rules)
+      throw error
+    }
+    yield* this.checkPolicies(x, values, rules)
+  }
+
   /** Puts the row, as it is written, where RETURNING reads it. */
   protected showWritten(x: Execution, values: readonly Value[], key: Uint8Array, isUpserted = false): void {
     const { xmin, xmax, writer } = this.options
@@ -352,8 +370,7 @@ export class Insert extends Write<InsertOptions> {
     let values: Value[] | undefined = yield* evaluate(x, this.options.values)
     if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'insert', undefined, values)
     if (values === undefined) return false
-    yield* writer.completing(x, values)
-    if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
+    yield* policies ? this.completeUnder(policies, x, values) : writer.completing(x, values)
     const key = writer.keyOf(x, values)
     if (this.options.replacing !== undefined) yield* this.#replace(x, values, key)
     else if (conflict === undefined) {
@@ -441,8 +458,8 @@ export class Insert extends Write<InsertOptions> {
       values = yield* triggers.row(x, 'before', 'update', before, values, conflict.columns)
       if (values === undefined || writer.wrote(x, key, 'updated')) return false
     }
-    yield* writer.completing(x, values, before, conflict.columns)
-    if (conflict.policies !== undefined) yield* this.checkPolicies(x, values, conflict.policies)
+    if (conflict.policies === undefined) yield* writer.completing(x, values, before, conflict.columns)
+    else yield* this.completeUnder(conflict.policies, x, values, before, conflict.columns)
     yield* writer.update(x, key, before, values, conflict.columns)
     this.checkForeignKeys(x, before, values)
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
@@ -524,8 +541,8 @@ export class Update extends Write<ChangeOptions> {
         if (values === undefined || writer.wrote(x, key, 'updated')) return false
       }
     }
-    yield* writer.completing(x, values, before, columns)
-    if (policies !== undefined) yield* this.checkPolicies(x, values, policies)
+    if (policies === undefined) yield* writer.completing(x, values, before, columns)
+    else yield* this.completeUnder(policies, x, values, before, columns)
     yield* writer.update(x, key, before, values, columns)
     this.checkForeignKeys(x, before, values)
     if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)

@@ -252,14 +252,16 @@ test('a memory budget has a minimum, and bounds what a transaction keeps', async
   const { db } = await openDirectory(t, { memory: '2GiB' })
   const limits = "select sum(limit_bytes) filter (where part <> 'total') = max(limit_bytes), max(limit_bytes)::float8"
   assert.deepEqual(await one(db, `${limits} from lattice_memory`), [true, 2 ** 31])
+  let pages = { used: 0, limit: 0 }
   const { begin } = StandaloneStore.prototype
   t.mock.method(StandaloneStore.prototype, 'begin', function (this: any, ...args: Parameters<typeof begin>) {
-    this.budget = { ...this.budget, total: 3 << 20 }
-    this.pageMemory.limit = 1 << 20
+    pages = this.pageMemory
+    pages.limit = 1 << 20
     return begin.apply(this, args)
   })
-  const load = 'create table u (n int unique); insert into u select generate_series(1, 150000)'
-  await db.script(load)
-  await using withoutDisk = await open(':memory:', { memory: '2GiB' })
-  await assert.rejects(withoutDisk.script(load), { sqlstate: '53200' })
+  await using tx = await db.begin()
+  await tx.script('create table u (n int unique); insert into u select generate_series(1, 300000)')
+  assert.ok(pages.used > 8 << 20 && pages.used < 16 << 20, `${pages.used} bytes`)
+  await tx.commit()
+  assert.equal(pages.used, 0)
 })

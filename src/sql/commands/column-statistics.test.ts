@@ -16,7 +16,8 @@ function analyze(oid: number, cell: (row: number) => Value) {
     decoded++
     return cell(row)
   }
-  const run = columnStatistics({ sliceSpent: true } as never, valueAt, sampled, sampled, builtinType(oid))
+  const session = { sliceSpent: true, types: { types: { type: builtinType } } }
+  const run = columnStatistics(session as never, valueAt, sampled, sampled, builtinType(oid))
   for (; ; steps++) {
     const before = decoded
     const step = run.next()

@@ -4,7 +4,7 @@
  * Pages stay in memory while the account has space. Then the least recently used of a few candidates moves to a temporary file.
  * Faults are synchronous, so the lock table can consult another transaction's locks in the step that grants one.
  */
-import { DbError, knobs, type MemoryAccount, type MemoryBudget, probe } from '../../base/index.ts'
+import { DbError, knobs, type MemoryAccount, probe } from '../../base/index.ts'
 import { copyBytes } from '../../encoding/index.ts'
 import { type PageFile, pageBits, pageBytes, type SpillSpace } from '../../storage/index.ts'
 
@@ -17,7 +17,6 @@ export interface PageSpace {
   readonly spill: SpillSpace | undefined
   /** The frames of all transactions. */
   readonly pageMemory: MemoryAccount
-  readonly budget?: MemoryBudget | undefined
 }
 
 class Frame {
@@ -58,7 +57,7 @@ export class Pager {
 
   /**
    * Call before growing, where an error leaves no change half made. A page that could not be written has stayed in memory, and
-   * its error is thrown here, once. Throws disk_full, io_error, out_of_memory.
+   * its error is thrown here, once. Throws disk_full, io_error.
    */
   check(): void {
     const failure = this.#failure
@@ -137,7 +136,7 @@ export class Pager {
   }
 
   #open(): void {
-    const { spill, budget, pageMemory } = this.#space
+    const { spill } = this.#space
     if (spill?.available)
       this.#opening ??= spill.createPageFile().then(
         (file) => void (this.#file = file),
@@ -146,11 +145,6 @@ export class Pager {
           this.#opening = undefined
         },
       )
-    else if (budget?.isExplicit && pageMemory.used > budget.total / 3)
-      this.#failure = new DbError('out_of_memory', 'the transaction exceeds the memory budget', {
-        detail: 'A database without a directory keeps all keys and locks in memory.',
-        hint: 'Split the work into smaller transactions, or raise the memory budget (--memory).',
-      })
   }
 }
 

@@ -189,8 +189,7 @@ async function fanOut(name: string, target: string): Promise<void> {
 }
 
 const runs = (part: string): boolean => (options.text('only') ?? part) === part
-if (runs('users')) await manyUsers(report, options)
-if (runs('change')) await oneChange()
+// The embedded database shares this heap, so it runs before the parts that fill it.
 if (runs('fan-out')) {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-live-'))
   const port = options.number('port', 21_432)
@@ -202,3 +201,5 @@ if (runs('fan-out')) {
     rmSync(directory, { recursive: true })
   }
 }
+if (runs('users')) await manyUsers(report, options)
+if (runs('change')) await oneChange()

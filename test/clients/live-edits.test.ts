@@ -8,6 +8,7 @@ import { ForwardedQuery } from '../../src/client/live/forwarded-query.ts'
 import { SharedSubscription } from '../../src/client/live/shared-subscription.ts'
 import { BrowserRows, digestOf } from '../../src/client/web/browser-rows.ts'
 import { decode } from '../../src/client/web/protocol.ts'
+import { ResultStream } from '../../src/client/web/result-stream.ts'
 import { SentResult } from '../../src/operations/live/sent-result.ts'
 
 const header = '"strategy":"rerun","columns":[["v",25]]'
@@ -57,3 +58,28 @@ test('browsers end with the newest result, whenever they join and read', () =>
     }),
     { seed: Number(process.env.SEED ?? 1), numRuns: 300 },
   ))
+
+test('a plain iterator around a live query still reports staleness', async () => {
+  const onStale = Promise.withResolvers<(isStale: boolean) => void>()
+  const closed = Promise.withResolvers<void>()
+  async function* results(listener) {
+    onStale.resolve(listener)
+    yield { rows: [{ v: 1 }] }
+    await closed.promise
+  }
+  const open = (listener) => Object.assign(results(listener), { close: closed.resolve }) as never
+  const stream = new ResultStream([{ name: 'q' }], 1, (error) => assert.fail(String(error)))
+  stream.follow([{ status: 'fulfilled', value: { digest: 'q', open } }])
+  const reader = stream.body().getReader()
+  const next = async () =>
+    JSON.parse(
+      Buffer.from((await reader.read()).value!)
+        .toString()
+        .slice('data: '.length),
+    )
+  const { rows, digest } = await next()
+  assert.deepEqual(rows, [{ v: 1 }])
+  ;(await onStale.promise)(true)
+  assert.deepEqual(await next(), { query: 0, digest, stale: true })
+  await stream.end()
+})

@@ -160,8 +160,8 @@ export class LiveServer<User extends LiveUser> {
     const { text, values } = 'text' in query ? query : compiledForm(query)
     return {
       digest: shortHash(encode([text, values])),
-      open: () => {
-        const options = { role: user.role, settings: user.settings }
+      open: (onStale) => {
+        const options = { role: user.role, settings: user.settings, onStale }
         return 'text' in query ? this.#db.live(text, values, options) : this.#db.live(query, options)
       },
     }

@@ -23,7 +23,7 @@ export const streamHeaders = {
 export interface Source {
   /** Equal for equal text and parameters. */
   readonly digest: string
-  open(): LiveQuery<object>
+  open(onStale?: (isStale: boolean) => void): LiveQuery<object>
 }
 
 /** The body of a response. */
@@ -159,7 +159,7 @@ export class ResultStream {
     }
     slot.sink = sink
     try {
-      slot.live = forward(source.open(), sink)
+      slot.live = forward(source, sink)
     } catch (error) {
       this.#fail(slot, error)
     }
@@ -229,11 +229,17 @@ function nextEvent(slot: Slot): { event: StreamEvent; edits?: string }[] {
   return [{ event: { query: index, digest, stale: isStale || undefined }, edits: isKnown ? undefined : edits }]
 }
 
-function forward(live: LiveQuery<object>, sink: ResultSink): Slot['live'] {
+function forward(source: Source, sink: ResultSink): Slot['live'] {
+  let shown: readonly object[] | undefined
+  let isStale = false
+  const live = source.open((value) => {
+    isStale = value
+    if (shown !== undefined) sink.show(shown, isStale)
+  })
   if ('forwardTo' in live) return (live as LiveResults<object>).forwardTo(sink)
   // An application's wrapper around the client may return a plain iterator.
   const read = async (): Promise<void> => {
-    for await (const { rows } of live) sink.show(rows, false)
+    for await (const { rows } of live) sink.show((shown = rows), isStale)
   }
   read().then(sink.end, sink.fail)
   return live

@@ -8,8 +8,8 @@ const { copy } = Buffer.prototype
 
 /** Copies a part between any byte arrays, without the view of it that `set` wants. */
 export function copyBytes(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
-  // A few bytes are across before a native call has begun.
-  if (end - start <= 32) for (let i = start; i < end; i++) to[at++] = from[i]
+  // A few bytes are across before a native call has begun. V8 would have to move an array of up to 64 off its heap for one.
+  if (end - start <= 32 || from.length <= 64 || to.length <= 64) for (let i = start; i < end; i++) to[at++] = from[i]
   else copy.call(from as Buffer, to, at, start, end)
 }
 
@@ -34,7 +34,6 @@ export function copyWords(from: Words, start: number, end: number, to: Words, at
 /** A part as an array of its own; the `slice` of a Buffer is a view. */
 export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const out = new Uint8Array(end - start)
-  // V8 keeps up to 64 bytes among its objects, and would have to move them out for a native call.
   if (out.length <= 64) for (let i = 0; i < out.length; i++) out[i] = bytes[start + i]
   else copyBytes(bytes, start, end, out, 0)
   return out

@@ -30,7 +30,10 @@ export class NodeRandom implements Random {
   bytes(length: number): Uint8Array {
     if (length > 16) return randomBytes(length)
     const bytes = Buffer.alloc(length)
-    for (let i = 0; i < length; i++) bytes[i] = this.below(256)
+    for (let i = 0, word = 0; i < length; i++, word >>= 8) {
+      if (i % 3 === 0) word = this.below(1 << 24)
+      bytes[i] = word
+    }
     return bytes
   }
 }

@@ -6,7 +6,7 @@
 import { DbError } from '../../base/index.ts'
 import { tidOf } from '../types/catalog-types.ts'
 import { arrayOf, type SqlArray } from '../types/container/array.ts'
-import { formatUuid } from '../types/string/bytea.ts'
+import { uuidOf } from '../types/string/bytea.ts'
 import type { TypeContext } from '../types/type.ts'
 import { EnumType } from '../types/user-types.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
@@ -50,7 +50,7 @@ function rangeOf(type: EnumType, from: string | null, to: string | null): SqlArr
 function randomUuid(bytes: Uint8Array): string {
   bytes[6] = (bytes[6] & 0x0f) | 0x40
   bytes[8] = (bytes[8] & 0x3f) | 0x80
-  return formatUuid(Buffer.prototype.hexSlice.call(bytes, 0, 16) as string)
+  return uuidOf(bytes)
 }
 
 export const generalMakers: Record<string, FunctionMaker> = {

@@ -54,6 +54,8 @@ export class KeyTable {
   #searched = 0
   /** Of the key that `find` last looked up in the shards. */
   #hash = 0
+  /** The ascending key that was found last. */
+  #finger = 0
 
   constructor(pager?: Pager) {
     this.pager = pager
@@ -141,14 +143,18 @@ export class KeyTable {
     return this.compare(a, bytes, start, end)
   }
 
-  /** Starts at the last ascending key and the first, which settle most look-ups of an ordered workload. */
+  /** Tries the last ascending key, the first, and those at the finger, which settle most look-ups of an ordered workload. */
   #search(key: Uint8Array, start: number, end: number): number {
-    for (let low = 0, high = this.#searched - 1, at = high; low <= high; at = (low + high) >>> 1) {
+    let high = this.#searched - 1
+    const last = high < 0 ? -1 : this.compare(high, key, start, end)
+    if (last <= 0) return last === 0 ? high : -1
+    if (this.compare(0, key, start, end) > 0) return -1
+    for (let low = 0, at = Math.min(this.#finger, --high); low <= high; ) {
       const order = this.compare(at, key, start, end)
-      if (order === 0) return at
+      if (order === 0) return (this.#finger = at)
       if (order < 0) low = at + 1
-      else if (at === this.#searched - 1 && this.compare(0, key, start, end) > 0) break
       else high = at - 1
+      at = order < 0 && at === this.#finger ? low : (low + high) >>> 1
     }
     return -1
   }

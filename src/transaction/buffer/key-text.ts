@@ -1,15 +1,16 @@
 /** Keys as Latin-1 strings, for use in maps. They compare as their bytes do. */
 import { maxKeyBytes } from '../../storage/index.ts'
 
-/** V8 keeps short arrays on its heap and would have to move them before Node could read them. Copying is faster. */
-const short = Buffer.allocUnsafeSlow(64)
+/** By length. For a short key, Node's decoder takes twice as long. */
+const charCodes = Array.from({ length: 65 }, (_, length) => Array.from({ length }, () => 0))
 let scratch = new Uint8Array(maxKeyBytes)
 
 export function keyText(bytes: Uint8Array, start: number, end: number): string {
   const length = end - start
-  if (length <= short.length) {
-    for (let i = 0; i < length; i++) short[i] = bytes[start + i]
-    return short.toString('latin1', 0, length)
+  if (length < charCodes.length) {
+    const codes = charCodes[length]
+    for (let i = 0; i < length; i++) codes[i] = bytes[start + i]
+    return String.fromCharCode.apply(null, codes)
   }
   return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 }

@@ -4,7 +4,7 @@
  * Those of time name no network card: their node is random, as the RFC allows, and new with each.
  */
 import { createHash } from 'node:crypto'
-import { formatUuid } from '../../types/string/bytea.ts'
+import { uuidOf } from '../../types/string/bytea.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode } from '../function.ts'
 
@@ -13,7 +13,7 @@ function uuid(bytes: Uint8Array, version: number): string {
   const out = Buffer.from(bytes.subarray(0, 16))
   out[6] = (out[6] & 0x0f) | (version << 4)
   out[8] = (out[8] & 0x3f) | 0x80
-  return formatUuid(out.toString('hex'))
+  return uuidOf(out)
 }
 
 function ofName(algorithm: string, version: number): FunctionCode {

@@ -151,7 +151,7 @@ export class UuidType extends BaseType {
     const lower = text.toLowerCase()
     const bare = /^\{(.*)\}$/.exec(lower)?.[1] ?? lower
     if (!/^[0-9a-f]{4}(-?[0-9a-f]{4}){7}$/.test(bare)) throw invalidSyntax('uuid', text)
-    return formatUuid(bare.replaceAll('-', ''))
+    return parseUsualUuid(bare.replaceAll('-', ''))!
   }
 
   format(value: string): string {
@@ -171,12 +171,7 @@ export class UuidType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number): string {
     if (end - start !== 16) throw new DbError('protocol_violation', 'insufficient data left in message')
-    const codes = uuidText
-    for (let i = 0; i < 16; i++) {
-      codes[uuidPlaces[i]] = hexCodes[bytes[start + i] >> 4]
-      codes[uuidPlaces[i] + 1] = hexCodes[bytes[start + i] & 15]
-    }
-    return String.fromCharCode.apply(null, codes)
+    return uuidOf(bytes, start)
   }
 
   override compare(a: string, b: string): number {
@@ -197,7 +192,12 @@ const uuidText = Array.from({ length: 36 }, () => 0x2d)
 const uuidPlaces = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34)
 const hexCodes = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0))
 
-/** Puts the hyphens into 32 hexadecimal digits. */
-export function formatUuid(hex: string): string {
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
+/** Returns the text of 16 bytes. */
+export function uuidOf(bytes: Uint8Array, start = 0): string {
+  const codes = uuidText
+  for (let i = 0; i < 16; i++) {
+    codes[uuidPlaces[i]] = hexCodes[bytes[start + i] >> 4]
+    codes[uuidPlaces[i] + 1] = hexCodes[bytes[start + i] & 15]
+  }
+  return String.fromCharCode.apply(null, codes)
 }

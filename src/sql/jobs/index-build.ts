@@ -36,8 +36,8 @@ import { clearEntries, isLoadable, SnapshotLoad } from './snapshot-load.ts'
 
 const tag = 'CREATE INDEX'
 
-/** Limit: conflicts that one run retries itself. The job's own retry would lose the loaded snapshot. */
-const maxConflicts = 8
+/** Limit: conflicts and outages that one run retries itself. The job's own retry would lose the loaded snapshot. */
+const maxRetries = 8
 
 interface Payload {
   readonly index: number
@@ -78,12 +78,13 @@ class IndexBuild {
 
   async run(): Promise<void> {
     try {
-      for (let conflicts = 0; ; conflicts++) {
+      for (let retries = 0; ; retries++) {
         try {
           return await this.#advance()
         } catch (error) {
-          const isConflict = error instanceof DbError && error.code === 'serialization_failure'
-          if (!isConflict || conflicts === maxConflicts) throw error
+          if (!(error instanceof DbError) || retries === maxRetries) throw error
+          if (error.code === 'connection_failure' && this.#load !== undefined) await this.#job.pause(1000)
+          else if (error.code !== 'serialization_failure') throw error
         }
       }
     } finally {

@@ -65,7 +65,8 @@ export class SnapshotLoad {
     probe('indexSnapshotLoaded')
     snapshot.startStatement()
     snapshot.declare('timed reads')
-    while (snapshot.fixSnapshot(true) === WAIT) {
+    // After the barrier, this node reads its own replicas.
+    while (snapshot.fixSnapshot(true) === WAIT || snapshot.passBarrier([rowSpan(this.#table)]) === WAIT) {
       session.blocker = snapshot.blocker
       yield WAIT
     }

@@ -90,6 +90,8 @@ export interface File {
 export interface Tasks {
   /** How much memory all objects together may take: beyond it the process dies. */
   readonly heapBytes: number
+  /** Returns a reference that does not keep the object alive. A simulation has none, because collection is not deterministic. */
+  weakly?<T extends object>(value: T): { deref(): T | undefined }
   /** Calls back after at least `delayMs`. */
   after(delayMs: number, callback: () => void): Timer
   /** Resolves in the next turn of the event loop. For protocol work: a long loop yields through the `Scheduler`. */

@@ -28,6 +28,8 @@ export const replicationKnobs = {
   sampledIdleReplicas: threshold(32, 2),
   /** Raft entries that a replica keeps in memory. */
   raftLogCacheBytes: threshold(4 * 1024 * 1024, 2048),
+  /** The same for all replicas of a node. A memory budget may lower it. */
+  nodeLogCacheBytes: threshold(64 * 1024 * 1024, 4096),
   /** Entries applied between two turns of the loop. */
   appliedEntriesPerTurn: threshold(512, 1),
   /** Partitions with one leader that commit together use one log. */
@@ -92,6 +94,7 @@ export const replicationKnobs = {
 
 export const replicationProbes = [
   'raftEntriesFromDisk',
+  'raftLogEvicted',
   'raftLogConflict',
   'raftSnapshotInstalled',
   'raftSnapshotFailed',

@@ -80,12 +80,18 @@ export const storageKnobs = {
   maxSequentialSkips: threshold(8, 2),
   /** Time for which an unused memtable arena is kept: about the life of an idle worker. */
   idleArenaMs: threshold(30_000, 100),
+  /** A full block cache admits one in this many reads of long scans. */
+  scanReadsPerAdmission: threshold(16, 1, 2),
+  /** A scan is long once it reads this many blocks ahead. */
+  longScanBlocks: threshold(4, 2),
   /** Blocks that a scan reads ahead. */
   maxReadaheadBlocks: threshold(32, 2),
   /** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
   maxCachedExpansions: threshold(128, 1),
   /** A larger manifest is rewritten. */
   maxManifestBytes: threshold(1 << 20, 2048),
+  /** Bulk loads that an engine applies concurrently. */
+  maxConcurrentLoads: threshold(2, 1),
   /** SSTables that a bulk load builds concurrently. */
   maxBuildingTables: threshold(3, 1),
   /** Entries that are read after a seek in a memtable. */
@@ -136,6 +142,7 @@ export const storageKnobs = {
 
 export const storageProbes = [
   'readCompaction',
+  'scanBypassedCache',
   'learnedIndex',
   'deadSpans',
   'directCommits',

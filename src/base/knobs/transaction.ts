@@ -63,6 +63,8 @@ export const transactionKnobs = {
   lockHandoverMicros: threshold(3_000_000, 1_000),
   /** It also stops after granting so many locks. */
   lockHandoverGrants: threshold(100_000, 2),
+  /** A transaction with more row locks at a node pins their leases, and retakes the locks if a lease lapses. */
+  maxHandedOverLocks: threshold(30_000, 2_000),
   /** The longest that it waits for gateways to retake their locks before it grants others. */
   lockRecallMs: threshold(200, 1),
   /** How long a silent gateway keeps the locks that others want. */
@@ -163,7 +165,9 @@ export const transactionKnobs = {
 
 export const transactionProbes = [
   'abandonedLocksFenced',
+  'backlogAwaited',
   'barrierWaitsForPrepare',
+  'bulkLocksLost',
   'cachedFenceRevoked',
   'clockRound',
   'clockRoundFollowsLease',

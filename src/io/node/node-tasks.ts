@@ -30,6 +30,10 @@ export class NodeTasks implements Tasks {
     return timer
   }
 
+  weakly<T extends object>(value: T): WeakRef<T> {
+    return new WeakRef(value)
+  }
+
   yield(): Promise<void> {
     return turn()
   }

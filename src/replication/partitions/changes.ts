@@ -76,6 +76,7 @@ export class Changes {
     if (change.kind === 'locks') {
       this.#host.clockGuard.check()
       if (replica.damage !== undefined) throw new DbError('object_not_in_prerequisite_state', replica.damage)
+      if (replica.isBacklogged) throw backlogged(change.partition)
       this.#host.machine.events.importLocks(
         replica,
         change.term ?? replica.raft.term,
@@ -238,6 +239,8 @@ export class Changes {
     if (!liveness.hears(to)) throw new DbError('object_not_in_prerequisite_state', `node ${to} is unreachable`)
     const ailment = this.#host.health.ailmentOf(to)
     if (ailment !== undefined) throw new DbError('object_not_in_prerequisite_state', `node ${to} is sick: ${ailment}`)
+    if (replica.applyingSlowly && this.#host.health.ailmentOf(this.#host.nodeId) === undefined)
+      throw backlogged(replica.partition.id)
     replica.frozen = true
     try {
       const locks = Buffer.from(machine.events.exportLocks(replica)).toString('base64')
@@ -291,6 +294,13 @@ export class Changes {
 
 function notLeading(partition: number): DbError {
   return new DbError('object_not_in_prerequisite_state', `this node does not lead partition ${partition}`)
+}
+
+/** The next leader would not serve until it had applied the entries. */
+function backlogged(partition: number): DbError {
+  return new DbError('object_in_use', `partition ${partition} is applying a large commit`, {
+    hint: 'Retry when it has ended.',
+  })
 }
 
 function inProgress(partition: number): DbError {

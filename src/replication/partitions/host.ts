@@ -26,6 +26,7 @@ import { nodeOfReplica } from './descriptor.ts'
 import { type HeartbeatOptions, Heartbeats } from './heartbeats.ts'
 import { IdleReplicas } from './idle-replicas.ts'
 import { NodeLiveness } from './liveness.ts'
+import { LogCache } from './log-cache.ts'
 import type { PartitionMachine } from './machine.ts'
 import { NodeHealth } from './node-health.ts'
 import { PartitionEntries } from './partition-entries.ts'
@@ -98,6 +99,7 @@ export class Host {
   readonly snapshots = new SnapshotReceiver(this)
   readonly newId: HostOptions['newId']
   readonly peers: HostOptions['peers']
+  readonly logCache = new LogCache()
   readonly router = new Router()
   readonly replicas = new Map<number, PartitionReplica>()
   /** The number of applied entries that stay in the log. After a restart they supply recent transaction outcomes. */

@@ -10,6 +10,7 @@
  */
 import { assert, knobs, probe } from '../../base/index.ts'
 import type { Entry, LogView } from '../raft/index.ts'
+import type { LogCache } from './log-cache.ts'
 
 export class LogWindow implements LogView {
   /** The entry before the first one of the log, and its term. */
@@ -18,6 +19,9 @@ export class LogWindow implements LogView {
   #from: number
   #entries: Entry[] = []
   #bytes = 0
+  /** As of the last `trim`. */
+  #applied = 0
+  chargedBytes = 0
   /** Runs of equal terms, oldest first; the first run holds the base. */
   readonly #runs: { index: number; term: number }[]
   /** Entries read back for a follower, until the next ones. */
@@ -69,6 +73,7 @@ export class LogWindow implements LogView {
       bytes += source[stop].payload.length
       stop++
     }
+    if (source === this.#loaded && stop === source.length) this.#loaded = []
     return source.slice(at, stop)
   }
 
@@ -98,10 +103,20 @@ export class LogWindow implements LogView {
   }
 
   /** Forgets entries up to `applied` that do not fit into memory. */
-  trim(applied: number): void {
-    if (this.#bytes <= knobs.raftLogCacheBytes) return
+  trim(applied: number, cache: LogCache): void {
+    this.#applied = applied
+    if (this.#bytes > knobs.raftLogCacheBytes) this.#shrink(knobs.raftLogCacheBytes / 2)
+    cache.resize(this, this.#bytes)
+  }
+
+  evict(): void {
+    this.#shrink(0)
+    this.#loaded = []
+  }
+
+  #shrink(bytes: number): void {
     let count = 0
-    while (this.#bytes > knobs.raftLogCacheBytes / 2 && this.#from + count <= applied && count < this.#entries.length) {
+    while (this.#bytes > bytes && this.#from + count <= this.#applied && count < this.#entries.length) {
       this.#bytes -= this.#entries[count].payload.length
       count++
     }
@@ -125,6 +140,7 @@ export class LogWindow implements LogView {
   reset(base: number, baseTerm: number): void {
     this.#base = base
     this.#from = base + 1
+    this.#applied = base
     this.#entries = []
     this.#bytes = 0
     this.#loaded = []

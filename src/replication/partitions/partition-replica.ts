@@ -11,7 +11,7 @@
  * Not here: consensus (raft), which replicas exist (replica-lifecycle.ts), rows (machine.ts).
  */
 import { assert, DbError, knobs, microtask, type Timestamp } from '../../base/index.ts'
-import type { CommitLog } from '../../storage/index.ts'
+import type { CommitLog, LogRecord } from '../../storage/index.ts'
 import {
   type Configuration,
   type Entry,
@@ -63,7 +63,7 @@ interface Sync {
 
 export type ReplicaHost = LocalNode &
   Pick<Host, 'clockGuard' | 'health' | 'liveness' | 'keptEntries' | 'proposals' | 'leaseSerial' | 'sendRaft' | 'idle'> &
-  Pick<Host, 'sharedLogs' | 'sharedLogApplier'> &
+  Pick<Host, 'sharedLogs' | 'sharedLogApplier' | 'logCache'> &
   Pick<Host, 'ticker' | 'entries' | 'routes' | 'snapshots' | 'readLeases' | 'readLeaseGrants' | 'onUnsettled'>
 
 export class PartitionReplica {
@@ -565,7 +565,7 @@ export class PartitionReplica {
 
   #noteApplied(): void {
     this.raft.appliedTo(this.applied)
-    this.window.trim(this.applied)
+    this.window.trim(this.applied, this.#host.logCache)
     this.#settleWaiters()
     this.#noteServing()
     if (this.raft.hasReady()) this.schedule()
@@ -620,6 +620,11 @@ export class PartitionReplica {
   /** Whether an entry is being applied over several turns. */
   get applyingSlowly(): boolean {
     return this.#slow !== undefined
+  }
+
+  /** Whether committed entries wait for a large one, or for compaction. */
+  get isBacklogged(): boolean {
+    return this.#slow !== undefined || (this.#applying && this.#host.engine.stalled)
   }
 
   #entryApplied(entry: Entry, result: unknown): void {
@@ -677,29 +682,24 @@ export class PartitionReplica {
     this.#loading = true
     const { from, to } = wanted
     const entries: Entry[] = []
-    let bytes = 0
     const stop = Math.min(to - 1, from + 2047, this.window.lastIndex())
-    this.#log
-      .read(this.stream, from, stop, (record) => {
-        bytes += record.payload.length
-        if (bytes <= 8 * 1024 * 1024 || entries.length === 0)
-          entries.push(fromLog(record.index, record.term, record.transactionId, new Uint8Array(record.payload)))
-      })
-      .then(
-        () => {
-          this.#loading = false
-          if (this.#host.io.dead || this.#removed) return
-          this.window.load(entries)
-          this.raft.loaded()
-          this.process()
-        },
-        (error: unknown) => {
-          this.#loading = false
-          if (error instanceof DbError && error.code === 'object_not_in_prerequisite_state')
-            this.window.wanted = undefined
-          else if (!this.#host.io.dead) this.#host.io.fatal('the commit log could not be read', error)
-        },
-      )
+    const add = ({ index, term, transactionId, payload }: LogRecord): void =>
+      void entries.push(fromLog(index, term, transactionId, new Uint8Array(payload)))
+    this.#log.read(this.stream, from, stop, add, knobs.raftInflightBytes).then(
+      () => {
+        this.#loading = false
+        if (this.#host.io.dead || this.#removed) return
+        this.window.load(entries)
+        this.raft.loaded()
+        this.process()
+      },
+      (error: unknown) => {
+        this.#loading = false
+        if (error instanceof DbError && error.code === 'object_not_in_prerequisite_state')
+          this.window.wanted = undefined
+        else if (!this.#host.io.dead) this.#host.io.fatal('the commit log could not be read', error)
+      },
+    )
   }
 
   /** The replica goes on in another log stream, with what a snapshot brought. */

@@ -52,8 +52,15 @@ export interface CommitLog extends Resealable {
   /**
    * Reads records [from, to] in order. The payload is valid only during the call. Records not yet durable are read
    * too. Errors: data_corrupted; object_not_in_prerequisite_state when a record is not there, or leaves while it is read.
+   * @param enoughBytes it may stop early once it has read this much from the disk
    */
-  read(stream: number, from: number, to: number, visit: (record: LogRecord) => void): Promise<void>
+  read(
+    stream: number,
+    from: number,
+    to: number,
+    visit: (record: LogRecord) => void,
+    enoughBytes?: number,
+  ): Promise<void>
   /**
    * The stream's owner needs nothing ≤ index any more; segments all of whose records are released get recycled. Above
    * the last index it is `restart`.

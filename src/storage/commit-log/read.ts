@@ -21,6 +21,7 @@ export async function readEntries(
   from: number,
   to: number,
   visit: (record: LogRecord) => void,
+  enoughBytes = Number.POSITIVE_INFINITY,
 ): Promise<void> {
   let chunk: Buffer | undefined
   let view: DataView | undefined
@@ -28,7 +29,7 @@ export async function readEntries(
   let chunkSegment = 0
   let chunkStart = 0
   let chunkEnd = 0
-  for (let index = from; index <= to; index++) {
+  for (let index = from, bytes = 0; index <= to && bytes < enoughBytes; index++) {
     if (index < state.first || index > state.last) {
       throw new DbError(
         'object_not_in_prerequisite_state',
@@ -91,6 +92,7 @@ export async function readEntries(
       visit,
       () => segment.path,
     )
+    bytes += view!.getUint32(offset - chunkStart + 4, true)
   }
 }
 

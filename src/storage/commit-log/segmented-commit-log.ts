@@ -249,7 +249,13 @@ class SegmentedCommitLog implements CommitLog {
     return this.#streams.get(stream)?.last ?? 0
   }
 
-  async read(stream: number, from: number, to: number, visit: (record: LogRecord) => void): Promise<void> {
+  async read(
+    stream: number,
+    from: number,
+    to: number,
+    visit: (record: LogRecord) => void,
+    enoughBytes = Number.POSITIVE_INFINITY,
+  ): Promise<void> {
     if (from > to) return
     const state = this.#streams.get(stream)
     if (state === undefined || from < state.first || to > state.last) {
@@ -269,6 +275,7 @@ class SegmentedCommitLog implements CommitLog {
       from,
       to,
       visit,
+      enoughBytes,
     )
   }
 

@@ -5,7 +5,17 @@
  * it are split around it, and it goes to a deep level. Other segments go to overlying-load.ts. Write sets are handed back for
  * the memtable. So are the loaded keys if the disk fails, because a committed entry has to be applied.
  */
-import { DbError, knobs, maxTimestamp, ROW, storageOfKey, successor, type Timestamp, WAIT } from '../../base/index.ts'
+import {
+  DbError,
+  knobs,
+  maxTimestamp,
+  ROW,
+  type Semaphore,
+  storageOfKey,
+  successor,
+  type Timestamp,
+  WAIT,
+} from '../../base/index.ts'
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, Span } from '../engine.ts'
@@ -84,11 +94,17 @@ export class BulkLoad {
     this.#cancelled = cancelled
   }
 
-  /** See `Engine.load`. */
-  async *run(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+  /** See `Engine.load`. @param permits bound the arenas in use, since a commit loads all its partitions at once */
+  async *run(parts: AsyncIterable<Uint8Array>, permits: Semaphore): AsyncGenerator<Uint8Array, void, void> {
     const overlying = new OverlyingLoad(this.#host, this.#timestamp)
+    let hasPermit = false
     try {
       for await (const part of parts) {
+        if (!hasPermit && isSegment(part)) {
+          hasPermit = true
+          await permits.acquire()
+          if (this.#cancelled()) return
+        }
         const isLoaded = isSegment(part) && !this.#failed && (await this.#add(part))
         if (!isLoaded) await this.#endSpan()
         yield* this.#left.splice(0)
@@ -100,6 +116,7 @@ export class BulkLoad {
     } finally {
       overlying.close()
       await Promise.all(this.#building)
+      if (hasPermit) permits.release()
       if (!this.#host.io.dead) await this.#host.set.discard(this.#tables.map(({ number }) => number))
     }
   }

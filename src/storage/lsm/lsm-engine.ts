@@ -9,7 +9,16 @@
  * Not here: reading (lsm-reader.ts, merge-cursor.ts), tables on disk (table-set.ts), choosing compactions (compaction/).
  */
 
-import { assert, DbError, knobs, maxTimestamp, type Step, storageOfKey, type Timestamp } from '../../base/index.ts'
+import {
+  assert,
+  DbError,
+  knobs,
+  maxTimestamp,
+  Semaphore,
+  type Step,
+  storageOfKey,
+  type Timestamp,
+} from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
 import { diskFull } from '../ballast.ts'
@@ -112,6 +121,7 @@ export class LsmEngine implements Engine {
   /** Where memtables are turned into tables. */
   readonly #rooms: Arenas
   readonly #loadArenas: Arenas
+  readonly #loadPermits = new Semaphore(knobs.maxConcurrentLoads)
   /** The one that is written first, then those waiting to be flushed, newest first. */
   #memtables: Memtable[]
   /** Write sets of which only a part is applied, by stream. */
@@ -146,7 +156,7 @@ export class LsmEngine implements Engine {
     this.#applied = new Map(set.positions)
     this.#arenas = new Arenas(io.tasks, settings.memtableBytes, memtablesKept)
     this.#rooms = new Arenas(io.tasks, tableRoom(settings.memtableBytes), 1)
-    this.#loadArenas = new Arenas(io.tasks, tableRoom(settings.loadBytes), 7)
+    this.#loadArenas = new Arenas(io.tasks, tableRoom(settings.loadBytes), 7 * knobs.maxConcurrentLoads)
     this.#memtables = [new Memtable(this.#arenas.take(0))]
     this.#dead = new DeadSpans(
       {
@@ -229,7 +239,7 @@ export class LsmEngine implements Engine {
     if (settings.holdFlush || settings.ballast?.full) return parts
     const install: LoadHost['install'] = (tables, vacant) => this.#install(tables, vacant, cancelled)
     const host = { io: this.#io, engine: this, set: this.#set, settings, arenas: this.#loadArenas, install }
-    return new BulkLoad(host, timestamp, () => this.#closed || cancelled()).run(parts)
+    return new BulkLoad(host, timestamp, () => this.#closed || cancelled()).run(parts, this.#loadPermits)
   }
 
   get commitsDirectly(): boolean {

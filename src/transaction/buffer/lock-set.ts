@@ -6,6 +6,7 @@
  * order costs one comparison.
  */
 import { knobs, storageOfKey, type Timestamp } from '../../base/index.ts'
+import type { Span } from '../../storage/index.ts'
 import { IntColumn } from './columns.ts'
 import { KeyTable } from './key-table.ts'
 import { borrowKey, keyText, textKey } from './key-text.ts'
@@ -22,8 +23,13 @@ export class LockSet {
   readonly #texts: string[] = []
   /** Replaces the two above in a large set. */
   #keys: KeyTable | undefined
+  /** Of a large set: the storage ids of the keys that came out of order. */
+  #unordered: Set<number> | undefined
+  /** The calls of `releaseSpan`. Their number is the epoch, and each has released the locks of earlier epochs. */
+  #releasedSpans: Span[] | undefined
+  #isClosed = false
   readonly pager: Pager
-  /** For each lock: its mode plus 1, and the halves of its timestamp. */
+  /** For each lock: its mode plus 1 below its epoch, and the halves of its timestamp. */
   #fields: IntColumn
 
   constructor(pager: Pager) {
@@ -34,6 +40,7 @@ export class LockSet {
   /** Empties a set whose pages are about to be removed. Requests in flight may still consult it. */
   close(): void {
     if (this.pager.bytes === 0) return
+    this.#isClosed = true
     this.size = 0
     this.#keys = new KeyTable()
     this.#fields = new IntColumn(undefined)
@@ -42,6 +49,16 @@ export class LockSet {
 
   get large(): boolean {
     return this.#keys !== undefined
+  }
+
+  /** Whether it has too many locks to visit in one turn of the event loop. */
+  get isBulk(): boolean {
+    return this.size > knobs.maxHandedOverLocks && this.large
+  }
+
+  /** Of a large set: false if it has never held the key. */
+  mayHaveHeld(text: string): boolean {
+    return this.#isClosed || this.#keys!.find(borrowKey(text), 0, text.length) >= 0
   }
 
   /** Returns the id of the lock on a key, or -1 if none is held. */
@@ -81,12 +98,13 @@ export class LockSet {
   /** As `intern`, for a large set. */
   internKey(key: Uint8Array, length: number): number {
     const id = this.#keys!.intern(key, 0, length)
+    if (id >= this.#keys!.ascending) (this.#unordered ??= new Set()).add(storageOfKey(key))
     return id < this.size ? id : this.size++
   }
 
   set(id: number, mode: number, at: Timestamp): void {
     float[0] = at
-    this.#fields.set(3 * id, mode + 1)
+    this.#fields.set(3 * id, ((this.#releasedSpans?.length ?? 0) << 3) | (mode + 1))
     this.#fields.set(3 * id + 1, halves[0])
     this.#fields.set(3 * id + 2, halves[1])
   }
@@ -95,8 +113,18 @@ export class LockSet {
     this.set(id, -1, 0)
   }
 
+  /** Releases the locks in a span without visiting them. */
+  releaseSpan(span: Span): void {
+    if (this.mayHoldIn(span)) (this.#releasedSpans ??= []).push(span)
+  }
+
   mode(id: number): number {
-    return this.#fields.get(3 * id) - 1
+    const field = this.#fields.get(3 * id)
+    const spans = this.#releasedSpans
+    if (spans !== undefined && (field & 7) !== 0)
+      for (let epoch = field >> 3; epoch < spans.length; epoch++)
+        if (this.#isIn(id, spans[epoch].start, spans[epoch].end)) return -1
+    return (field & 7) - 1
   }
 
   timestamp(id: number): Timestamp {
@@ -119,6 +147,15 @@ export class LockSet {
     return view === undefined ? storageOfKey(borrowKey(this.#texts[id])) : storageOfKey(view.bytes, view.start)
   }
 
+  /** Exact unless the set is bulk. Then a released lock counts too, and one that came out of order anywhere in its storage. */
+  mayHoldIn({ start, end }: Span): boolean {
+    if (!this.isBulk) return !this.heldIn(start, end).next().done
+    const keys = this.#keys!
+    for (const storage of this.#unordered ?? [])
+      if (storage >= storageOfKey(start) && (end === undefined || storage <= storageOfKey(end))) return true
+    return keys.lowerBound(start) < (end === undefined ? keys.ascending : keys.lowerBound(end))
+  }
+
   /** Returns the ids of the held locks in [start, end). Those that were taken in key order are found by binary search. */
   *heldIn(start: Uint8Array, end: Uint8Array | undefined): Generator<number, void, void> {
     const keys = this.#keys
@@ -130,7 +167,11 @@ export class LockSet {
 
   /** Whether the lock is held and its key lies in [start, end). */
   isHeldIn(id: number, start: Uint8Array, end: Uint8Array | undefined): boolean {
-    return this.mode(id) >= 0 && this.#compare(id, start) >= 0 && (end === undefined || this.#compare(id, end) < 0)
+    return this.mode(id) >= 0 && this.#isIn(id, start, end)
+  }
+
+  #isIn(id: number, start: Uint8Array, end: Uint8Array | undefined): boolean {
+    return this.#compare(id, start) >= 0 && (end === undefined || this.#compare(id, end) < 0)
   }
 
   #compare(id: number, key: Uint8Array): number {

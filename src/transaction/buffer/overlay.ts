@@ -506,6 +506,7 @@ export class Overlay {
     this.#file?.close()
     if (this.#staged !== undefined) for (const staged of this.#staged) staged.rollback(0)
     if (this.#charged > 0) this.#ceiling?.holdWrites(0)
+    if (this.#charged > maxSlabBytes) this.#slabs.length = 0
     this.#charge(-this.#charged)
     this.pager.close()
   }

@@ -94,6 +94,10 @@ export class Pager {
     if (this.#pool === undefined || this.#isClosed) return
     this.#isClosed = true
     this.#space.pageMemory.release(this.bytes)
+    // A cached plan or an idle session may keep the transaction alive.
+    for (const { list, page } of this.#pool.frames.splice(0))
+      if (list !== undefined && page < list.frames.length) list.frames[page] = undefined
+    this.#pool.freeFrames.length = 0
     this.#opening?.then(() => this.#file && this.#space.spill!.remove(this.#file.file)).catch(() => {})
   }
 

@@ -7,7 +7,7 @@
  * Not here: SQL, replicas (replication/partitions).
  */
 
-import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
+import { DbError, knobs, type MemoryBudget, probe, type Timestamp } from '../../base/index.ts'
 import { serviceEnded } from '../../cluster/index.ts'
 import { encode, i64 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
@@ -411,6 +411,12 @@ export class ClusterStore extends StoreState implements TransactionStore {
         this.#once(`${record.transaction} of ${id}`, () => this.resolution.finish(record))
       }
     }
+  }
+
+  override adopt(budget: MemoryBudget | undefined): void {
+    super.adopt(budget)
+    this.machine.maxKeptBytes = Math.min(knobs.keptChunkBytes, this.memory.limit / 8)
+    this.host.logCache.memory.limit = Math.min(knobs.nodeLogCacheBytes, this.memory.limit / 8)
   }
 
   /** Releases what messages that were lost, or leases that moved, have left locked. */

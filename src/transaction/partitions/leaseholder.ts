@@ -82,6 +82,10 @@ export class Leaseholder implements MachineEvents {
     return this.pending.flightsOf(replica).length === 0
   }
 
+  hasBulkLocks({ partition }: PartitionReplica): boolean {
+    return this.locks.hasBulkIn(partition)
+  }
+
   prepareSplit(replica: PartitionReplica, key: Uint8Array): Promise<boolean> {
     return this.tokens.copyFences(replica, key)
   }

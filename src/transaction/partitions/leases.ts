@@ -38,8 +38,9 @@ export class Leases {
   /** Returns the replica whose lease covers the key and the timestamp, until the next await. Throws Misrouted. */
   serving(key: Uint8Array, at: Timestamp): PartitionReplica {
     const replica = this.serves(key, at)
-    if (replica === undefined) throw new Misrouted(this.#host.router.find(key))
-    return replica
+    if (replica !== undefined) return replica
+    const local = this.#host.replicaFor(key)
+    throw new Misrouted(this.#host.router.find(key), local?.isBacklogged && local.leaderNode !== 0 && local.hasMajority)
   }
 
   /** Like `serving`, but returns undefined instead of throwing. */

@@ -83,6 +83,8 @@ export type Applied = Timestamp | 'stale'
 export interface MachineEvents extends LeaseEvents {
   /** Whether no write is in flight in the partition. */
   quiescent(replica: PartitionReplica): boolean
+  /** Whether a transaction may hold more row locks there than a lease carries. */
+  hasBulkLocks?(replica: PartitionReplica): boolean
 }
 
 export class TransactionMachine implements PartitionMachine {
@@ -97,6 +99,8 @@ export class TransactionMachine implements PartitionMachine {
   readonly #empty = new Uint8Array(12)
   readonly #chunkSet = new WriteSetBuilder()
   readonly #installer: Installer
+  /** Chunks stay in memory up to this size, which saves reading them back. */
+  maxKeptBytes: number = knobs.keptChunkBytes
   events!: MachineEvents
   /** False while entries that may be uncommitted are applied, as recovery after quorum loss does. */
   installsEarly = true
@@ -408,6 +412,8 @@ export class TransactionMachine implements PartitionMachine {
         await found.ready()
         continue
       }
+      // An abort may overtake the leaseholder's validation.
+      if (step !== ROW && this.state(replica).outcome(transaction) !== undefined) return false
       assert(step === ROW, 'a chunk stays until its transaction ends')
       visit(decode(chunkEntry, found.slab.bytes.subarray(found.valueStart, found.valueEnd)).writes)
       return true
@@ -484,7 +490,7 @@ export class TransactionMachine implements PartitionMachine {
     set.put(chunkKey(first, transaction, number), fields)
     this.#engine.apply(set.finish(timestamp), replica.stream, index)
     this.#clock.observe(timestamp)
-    this.#noteChunk(state, fields, timestamp, this.#keptBytes() < knobs.keptChunkBytes)
+    this.#noteChunk(state, fields, timestamp, this.#keptBytes() < this.maxKeptBytes)
     return timestamp
   }
 
@@ -641,6 +647,7 @@ export class TransactionMachine implements PartitionMachine {
 
   isLoading(replica: PartitionReplica): boolean {
     const { prepared, chunks } = this.state(replica)
+    if (this.events.hasBulkLocks?.(replica)) return true
     return chunks.size > 0 || [...prepared.values()].some((one) => one.chunked !== undefined)
   }
 

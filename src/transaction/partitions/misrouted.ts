@@ -7,10 +7,13 @@ import type { Route } from '../../replication/index.ts'
 export class Misrouted extends DbError {
   /** Where the node that was asked believes the key to be. */
   readonly route: Route | undefined
+  /** The partition has a leader, and the replica is working off committed entries. That may delay the next lease. */
+  readonly isBacklogged: boolean
 
-  constructor(route: Route | undefined) {
+  constructor(route: Route | undefined, isBacklogged = false) {
     super('object_not_in_prerequisite_state', 'this node does not hold the lease of the partition')
     this.route = route
+    this.isBacklogged = isBacklogged
   }
 }
 

@@ -211,6 +211,10 @@ export class Routing {
       } catch (error) {
         if (io.dead) throw error
         responded = error instanceof Misrouted
+        if (error instanceof Misrouted && error.isBacklogged) {
+          probe('backlogAwaited')
+          deadline = this.#host.now() + patienceMs * 1000
+        }
         if (error instanceof Misrouted) this.#learn(error, key, node)
         else if (error instanceof Regroup) {
           this.#host.lifecycle.learn(error.route)
@@ -382,7 +386,7 @@ export class Routing {
       return answer
     }
     if (status === 2) throw new Regroup(decodeRoute(read.block()))
-    throw new Misrouted(read.done ? undefined : decodeRoute(read.block()))
+    throw new Misrouted(read.done ? undefined : decodeRoute(read.block()), !read.done)
   }
 
   async #answer(from: number, body: Uint8Array): Promise<Uint8Array> {
@@ -398,6 +402,8 @@ export class Routing {
       const out = new ByteWriter(128)
       out.u8(error instanceof Regroup ? 2 : 1)
       if (error.route !== undefined) out.block(encodeRoute(error.route))
+      // An earlier release ignores this byte.
+      if (error.route !== undefined && error instanceof Misrouted && error.isBacklogged) out.u8(1)
       return out.take()
     }
   }

@@ -15,6 +15,8 @@ export class Arenas {
   readonly #bytes: number
   readonly #kept: number
   readonly #free: SharedArrayBuffer[] = []
+  /** Arenas that were let go. The result of an old read may keep one alive, and it is then better used than replaced. */
+  readonly #released: { deref(): SharedArrayBuffer | undefined }[] = []
   #timer: Timer | undefined
   #closed = false
 
@@ -31,7 +33,9 @@ export class Arenas {
     this.#timer = undefined
     if (need > this.#bytes) return new SharedArrayBuffer((need + 7) & ~7)
     // The one that was given back first: ranges that a careless reader still holds stay what they were a while longer.
-    return this.#free.shift() ?? new SharedArrayBuffer(this.#bytes)
+    let arena = this.#free.shift()
+    while (arena === undefined && this.#released.length > 0) arena = this.#released.shift()!.deref()
+    return arena ?? new SharedArrayBuffer(this.#bytes)
   }
 
   giveBack(arena: SharedArrayBuffer): void {
@@ -39,7 +43,7 @@ export class Arenas {
     if (arena.byteLength === this.#bytes && this.#free.length < this.#kept) this.#free.push(arena)
     this.#timer?.cancel()
     this.#timer = this.#tasks.after(knobs.idleArenaMs, () => {
-      this.#free.length = 0
+      for (const idle of this.#free.splice(0)) if (this.#tasks.weakly) this.#released.push(this.#tasks.weakly(idle))
     })
   }
 

@@ -9,6 +9,7 @@
  *
  * Not here: reading blocks (table-file.ts).
  */
+import { knobs, probe } from '../../../base/index.ts'
 import { type Io, PeriodicTask } from '../../../io/index.ts'
 import type { ReadCounts } from '../../engine.ts'
 import type { SharedCache } from '../../engine-view.ts'
@@ -43,6 +44,7 @@ export class BlockCache {
   /** Bytes of dropped blocks that the ring may still hold on to. */
   #dropped = 0
   #hand = 0
+  #scanReads = 0
 
   constructor(budgetBytes: number) {
     this.#totalBytes = budgetBytes
@@ -51,6 +53,16 @@ export class BlockCache {
   /** The room for blocks. They keep a quarter of the total, however much is pinned. */
   get budgetBytes(): number {
     return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes - this.#lentBytes)
+  }
+
+  /**
+   * Whether a long scan's next read may enter. A full cache takes only a few (bimodal insertion; Qureshi et al., ISCA 2007): it still
+   * follows a new working set, but a scan that consists of many cursors cannot flush it.
+   */
+  admitsScan(bytes: number): boolean {
+    if (this.bytes + bytes <= this.budgetBytes || ++this.#scanReads % knobs.scanReadsPerAdmission === 0) return true
+    probe('scanBypassedCache')
+    return false
   }
 
   resize(bytes: number): void {

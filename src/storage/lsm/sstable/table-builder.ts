@@ -9,6 +9,7 @@
 import { crc32 } from 'node:zlib'
 import {
   formats,
+  isTransactionState,
   largeValueMark,
   nodeLocalSpaces,
   storageIds,
@@ -297,7 +298,10 @@ export class TableBuilder {
     this.#lastKey = block.lastKey()
     const columnar = this.#shape && encodeColumnar(blockEntries(raw), this.#shape)
     if (columnar !== undefined) this.#version = Math.max(this.#version, columnarVersion)
-    const offset = this.#section(columnar ?? raw, this.#codec)
+    // A chunk is deleted by its commit, and is often compressed already.
+    const isChunk =
+      raw.length > 2 * this.#format.blockBytes && isTransactionState(this.#lastKey, 0, this.#lastKey.length)
+    const offset = this.#section(columnar ?? raw, isChunk ? 'none' : this.#codec)
     this.#index.push({
       key,
       first: block.firstTimestamp,

@@ -197,7 +197,7 @@ export class TableFeed implements Feed {
     const count = this.#backwards ? block - first + 1 : this.#readahead
     if (this.#readahead < knobs.maxReadaheadBlocks) this.#readahead *= 2
     // Kept until it is taken, however small the cache.
-    if (this.#fillCache) {
+    if (this.#fillCache && table.file.admitsScan(count)) {
       this.#loaded = await table.file.load(first, count, block)
       this.#cachedBytes += count * this.#loaded.bytes.length
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes

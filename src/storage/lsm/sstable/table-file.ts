@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { assert, checkVersion, DbError, formats, storageIds } from '../../../base/index.ts'
+import { assert, checkVersion, DbError, formats, isTransactionState, knobs, storageIds } from '../../../base/index.ts'
 import { getSafe } from '../../../encoding/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import { ColdFile } from '../../cold/cold-file.ts'
@@ -229,6 +229,11 @@ export class TableFile {
     return (this.#cache.budgetBytes + (this.#cache.shared?.bytes ?? 0)) / 4
   }
 
+  /** Whether a scan's read of `count` blocks may fill the cache. */
+  admitsScan(count: number): boolean {
+    return count < knobs.longScanBlocks || this.#cache.admitsScan(count * knobs.sstableBlockBytes)
+  }
+
   /** A block in memory, or undefined: load it then. */
   block(index: number): Run | undefined {
     const run = this.slots[index]
@@ -420,6 +425,13 @@ export class TableFile {
   }
 
   #open(index: number, raw: Uint8Array): Run {
+    const { bytes, keyStart } = this.index
+    // A chunk is read once.
+    if (
+      raw.length > scratch.length &&
+      isTransactionState(bytes, keyStart[index], keyStart[index + 1] - keyStart[index])
+    )
+      return openOutline(raw)
     const { shared } = this.#cache
     return this.#keep(index, shared?.get(this.number, index) ?? shared?.put(this.number, index, raw) ?? raw)
   }

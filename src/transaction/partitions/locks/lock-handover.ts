@@ -16,6 +16,7 @@ import type { PendingWrites } from '../commit/pending-writes.ts'
 import type { LeaseHost, Leases } from '../leases.ts'
 import { Misrouted } from '../misrouted.ts'
 import type { HandoverRequest, KeyCheck, RetakeRequest, RetakeResponse } from '../requests.ts'
+import { RecentGrants } from './recent-grants.ts'
 import type { RowLocks } from './row-locks.ts'
 
 interface Tenure {
@@ -23,7 +24,7 @@ interface Tenure {
   /** The term of the last leader that may have served before. */
   readonly previousTerm: number | undefined
   readonly since: Timestamp
-  readonly endMicros: number
+  endMicros: number
 }
 
 export class LockHandover {
@@ -57,7 +58,7 @@ export class LockHandover {
     this.#terms.set(replica, term)
     // The right side of a split keeps the locks that its left side granted here, unless another node has led it since.
     if (previousTerm !== birthTerm) this.#locks.lose(replica.partition)
-    this.#locks.grants ??= new Map()
+    this.#locks.grants ??= new RecentGrants()
     this.#recent.set(replica, {
       term,
       previousTerm,
@@ -95,11 +96,14 @@ export class LockHandover {
       const held = this.#locks.heldBy(owner)
       const lock = held?.find(text) ?? -1
       if (lock >= 0 && held!.mode(lock) >= mode) return held!.timestamp(lock) <= since
-      if (!tenure || this.#locks.wasContested(text, mode, tenure.since)) return false
+      if (!tenure || this.#locks.wasContested(text, mode, tenure.since, held)) return false
       if (this.#pending.mayBeFenced(replica, { transaction: owner.session, started: at })) return false
       probe('rowLockRetaken')
       return this.#locks.restore(owner, text, mode, since)
     }
+    // A bulk set comes back in many requests, one partition after another.
+    if (keys.length > knobs.explicitRowLocks)
+      for (const one of this.#recent.values()) one.endMicros = this.#host.now() + knobs.lockHandoverMicros
     return { lease: this.#locks.leaseOf(replica), held: keys.map(retakeOne) }
   }
 

@@ -4,7 +4,7 @@
  * A leaseholder restores only the locks of its direct predecessor (lock-handover.ts). So the gateway also confirms its locks
  * after a transfer, split or merge, and learns their new lease.
  */
-import { DbError, knobs } from '../../../base/index.ts'
+import { DbError, knobs, Mutex } from '../../../base/index.ts'
 import { IntColumn } from '../../buffer/columns.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
 import { isLostLock } from '../commit/commit-conflicts.ts'
@@ -18,6 +18,9 @@ interface Group {
   /** From 1, and never reused. */
   readonly number: number
   readonly lease: LeaseId
+  /** Its locks have ids in [first, end). */
+  first: number
+  end: number
   /** While it is set, the group takes no more locks. */
   retaking: Promise<void> | undefined
 }
@@ -30,6 +33,8 @@ export class LockLeases {
   readonly #groupOf: IntColumn
   /** The number of times that locks have come under another lease. */
   #moves = 0
+  /** Of a bulk set. Requests for all its partitions at once would stall their leaseholder. */
+  #turns: Mutex | undefined
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
@@ -37,14 +42,18 @@ export class LockLeases {
   }
 
   note(lock: number, lease: LeaseId | undefined): void {
-    this.#groupOf.set(lock, lease === undefined ? 0 : this.#groupFor(lease).number)
+    const group = lease && this.#groupFor(lease)
+    this.#groupOf.set(lock, group?.number ?? 0)
+    if (group === undefined) return
+    if (lock < group.first) group.first = lock
+    if (lock >= group.end) group.end = lock + 1
   }
 
   #groupFor(lease: LeaseId): Group {
     const groups = this.#groups
     for (let i = groups.length - 1; i >= 0; i--)
       if (groups[i].retaking === undefined && isSame(groups[i].lease, lease)) return groups[i]
-    groups.push({ number: ++this.#lastNumber, lease, retaking: undefined })
+    groups.push({ number: ++this.#lastNumber, lease, first: 2 ** 30 - 1, end: 0, retaking: undefined })
     return groups[groups.length - 1]
   }
 
@@ -70,12 +79,14 @@ export class LockLeases {
   async #retakeGroup(group: Group): Promise<void> {
     const { rowLocks, store } = this.#transaction
     try {
-      for (let id = 0; id < rowLocks.size && !this.#transaction.ended; ) {
+      for (let id = group.first; id < group.end && !this.#transaction.ended; ) {
         const ids: number[] = []
-        const end = Math.min(rowLocks.size, id + knobs.validatedLocksPerTurn)
-        for (; id < end && ids.length < knobs.validatedLocksPerRequest; id++) ids.push(id)
-        await this.#send(group, ids)
-        if (id < rowLocks.size) await store.io.scheduler.pace('retaking row locks')
+        const end = Math.min(group.end, id + knobs.validatedLocksPerTurn)
+        for (; id < end && ids.length < knobs.validatedLocksPerRequest; id++)
+          if (this.#groupOf.get(id) === group.number) ids.push(id)
+        const send = (): Promise<void> => this.#send(group, ids)
+        await (rowLocks.isBulk ? (this.#turns ??= new Mutex()).run(send) : send())
+        if (id < group.end) await store.io.scheduler.pace('retaking row locks')
       }
       this.#groups.splice(this.#groups.indexOf(group), 1)
     } catch (error) {

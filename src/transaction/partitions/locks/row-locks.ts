@@ -4,20 +4,21 @@
  * An owner is named "node:transaction". Each lock records since when it has been held: a lease may lose its locks, and a
  * lock that is taken again is a new one. lock-table.ts queues the waiters.
  */
-import { DbError, END, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
 import { covers, type PartitionReplica } from '../../../replication/index.ts'
 import type { Found, Span } from '../../../storage/index.ts'
 import { keyText, textKey } from '../../buffer/key-text.ts'
 import { LockSet } from '../../buffer/lock-set.ts'
 import { Pager, type PageSpace } from '../../buffer/pager.ts'
-import { endWait, forKeyShare, forShare, forUpdate, LockOwner, type LockTable, rowConflicts } from '../../lock-table.ts'
+import { endWait, forKeyShare, forShare, LockOwner, type LockTable } from '../../lock-table.ts'
 import { conflict, rowLockNotAvailable } from '../../transaction.ts'
 import { lostLock } from '../commit/commit-conflicts.ts'
 import type { PendingWrites } from '../commit/pending-writes.ts'
 import type { LeaseHost, Leases } from '../leases.ts'
 import { Misrouted } from '../misrouted.ts'
 import type { KeyCheck, LeaseId, LockAnswer, LockRequest, OwnerId, ReleaseRequest, UnlockRequest } from '../requests.ts'
+import type { RecentGrants } from './recent-grants.ts'
 
 /** A lease transfer carries the partition's locks in one message. */
 const maxExportedLocks = 200_000
@@ -31,8 +32,8 @@ function ownerName({ node, session }: OwnerId): string {
 const superseded = new DbError('query_canceled', 'the transaction requested another lock')
 
 export class RowLocks {
-  /** While it is set: when each row was last locked, by mode and key (lock-handover.ts). */
-  grants: Map<string, Timestamp> | undefined
+  /** Set while a new lease accepts the locks of its predecessor (lock-handover.ts). */
+  grants: RecentGrants | undefined
   /** New leases that grant no lock until the promise resolves, so that gateways can retake theirs first. */
   readonly recalls = new Map<PartitionReplica, Promise<void>>()
   readonly #host: LeaseHost
@@ -91,7 +92,8 @@ export class RowLocks {
   /** Grants a lock unless another conflicts. The caller has checked the lease and the pending writes. */
   tryLock(owner: LockOwner, key: Uint8Array, mode: number, now: Timestamp): boolean {
     const locks = this.#held.get(owner)
-    if (locks?.large && this.grants === undefined && this.#rows.isUncontested(owner, key)) {
+    if (locks?.large && (this.grants === undefined || locks.isBulk) && this.#rows.isUncontested(owner, key)) {
+      this.grants?.noteBulk(locks, mode, this.#host.clock.last)
       const id = locks.internKey(key, key.length)
       locks.set(id, Math.max(mode, locks.mode(id)), locks.mode(id) < 0 ? now : locks.timestamp(id))
       return true
@@ -221,7 +223,8 @@ export class RowLocks {
   #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
     let locks = this.#held.get(owner)
     if (locks === undefined) this.#held.set(owner, (locks = new LockSet(new Pager(this.#space))))
-    this.grants?.set(mode + text, this.#host.clock.last)
+    if (locks.isBulk) this.grants?.noteBulk(locks, mode, this.#host.clock.last)
+    else this.grants?.note(text, mode, this.#host.clock.last)
     const id = locks.intern(text)
     const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
     locks.set(id, Math.max(mode, locks.mode(id)), since)
@@ -230,10 +233,8 @@ export class RowLocks {
   }
 
   /** Whether a lock that conflicts with the mode has been granted on the row since then. Requires `grants`. */
-  wasContested(text: string, mode: number, since: Timestamp): boolean {
-    for (let other = forKeyShare; other <= forUpdate; other++)
-      if (rowConflicts[mode] & (1 << other) && (this.grants!.get(other + text) ?? 0) >= since) return true
-    return false
+  wasContested(text: string, mode: number, since: Timestamp, own?: LockSet): boolean {
+    return this.grants!.conflicts(text, mode, since, own)
   }
 
   /** Grants a lock that the owner has held under an earlier lease. Returns false if another owner's lock conflicts. */
@@ -324,8 +325,15 @@ export class RowLocks {
   lose(span: Span): void {
     const { start, end } = span
     for (const [owner, locks] of this.#held)
-      for (const id of locks.heldIn(start, end)) this.#releaseOne(owner, locks, id)
+      if (locks.isBulk) this.#loseBulk(owner, locks, span)
+      else for (const id of locks.heldIn(start, end)) this.#releaseOne(owner, locks, id)
     this.abortWaits(span)
+  }
+
+  #loseBulk(owner: LockOwner, locks: LockSet, span: Span): void {
+    probe('bulkLocksLost')
+    locks.releaseSpan(span)
+    for (const { key } of this.#rows.heldBy(owner)) if (covers(span, textKey(key))) this.#rows.release(owner, key)
   }
 
   /** Makes the requests that wait for locks in the span look for the leaseholder again. */
@@ -364,6 +372,10 @@ export class RowLocks {
   /** The partitions that this node leads and in which the owner holds locks. */
   #partitionsOf(owner: LockOwner): Span[] {
     const locks = this.#held.get(owner)
+    if (locks?.isBulk)
+      return [...this.#host.replicas.values()].flatMap((one) =>
+        one.serving && locks.mayHoldIn(one.partition) ? one.partition : [],
+      )
     const spans = new Set<Span>()
     let last: Span | undefined
     for (let id = 0; locks !== undefined && id < locks.size; id++) {
@@ -375,21 +387,28 @@ export class RowLocks {
     return [...spans]
   }
 
-  hasAnyIn({ start, end }: Span, except?: OwnerId): boolean {
+  /** See `LockSet.mayHoldIn`. */
+  hasAnyIn(span: Span, except?: OwnerId): boolean {
     const own = except && this.heldBy(except)
-    for (const locks of this.#held.values()) if (locks !== own && !locks.heldIn(start, end).next().done) return true
+    for (const locks of this.#held.values()) if (locks !== own && locks.mayHoldIn(span)) return true
+    return false
+  }
+
+  hasBulkIn(span: Span): boolean {
+    for (const locks of this.#held.values()) if (locks.isBulk && locks.mayHoldIn(span)) return true
     return false
   }
 
   /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
   export({ start, end }: Span): Uint8Array {
+    if (this.hasBulkIn({ start, end })) throw tooManyLocks(knobs.maxHandedOverLocks)
     const out: ExportedLock[] = []
     for (const [name, owner] of this.#owners) {
       const locks = this.#held.get(owner)
-      if (locks === undefined) continue
+      if (locks === undefined || locks.isBulk) continue
       for (const id of locks.heldIn(start, end)) {
         if (out.push([name, locks.text(id), 1 << locks.mode(id), locks.timestamp(id)]) > maxExportedLocks)
-          throw tooManyLocks()
+          throw tooManyLocks(maxExportedLocks)
       }
     }
     return Buffer.from(JSON.stringify(out))
@@ -413,8 +432,8 @@ function notGranted(node: number): LockAnswer {
   return { granted: false, node, lease: undefined, at: 0, since: 0, timestamp: 0, value: undefined }
 }
 
-function tooManyLocks(): DbError {
-  return new DbError('object_in_use', `the lease cannot move while more than ${maxExportedLocks} rows are locked`, {
+function tooManyLocks(limit: number): DbError {
+  return new DbError('object_in_use', `the lease cannot move while more than ${limit} rows are locked`, {
     hint: 'Retry when the large transaction has ended.',
   })
 }

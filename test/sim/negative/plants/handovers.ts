@@ -27,7 +27,7 @@ export const handoverPlants: readonly Plant[] = [
   }),
   retaking('contested-lock-retaken', 'A lock returns after the new leader granted it to another.', /the new leader/, {
     file: handover,
-    find: '!tenure || this.#locks.wasContested(text, mode, tenure.since)',
+    find: '!tenure || this.#locks.wasContested(text, mode, tenure.since, held)',
     replace: '!tenure',
   }),
   retaking('older-lock-retaken', 'A gateway retakes a lock although another leader has served since.', /in between/, {

@@ -1,7 +1,7 @@
 /**
  * `npm run bench:grown`: what a team does to a large table with UUID keys, at `--memory 1GiB` and beside one writer.
  *
- *   node bench/run.ts grown-table [--systems standalone,three-nodes] [--millions 1,10] [--memory 1GiB]
+ *   node bench/run.ts grown [--systems standalone,three-nodes] [--millions 1,10] [--memory 1GiB]
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -69,7 +69,7 @@ for (const kind of (options.text('systems') ?? 'standalone,three-nodes').split('
   const small = await measure(kind, sizes[0])
   const large = sizes.length > 1 ? await measure(kind, sizes[1]) : small
   const row = (name: string, ours: number, peerName: string, peer: number, unit: string): void =>
-    report.row({ bench: 'grown-table', row: `${kind}: ${name}`, ours, peer, peerName, unit, higherIsBetter: false })
+    report.row({ bench: 'grown', row: `${kind}: ${name}`, ours, peer, peerName, unit, higherIsBetter: false })
   for (const name of sizes.length > 1 ? Object.keys(steps) : [])
     row(name, large[name].cpuMicrosPerRow, `at ${sizes[0]} M rows`, small[name].cpuMicrosPerRow, 'µs/row')
   row('time of the concurrent index', large['concurrent index'].seconds, 'plain', large['plain index'].seconds, 's')

@@ -31,7 +31,10 @@ test('UUID keys', async (t) => {
   for (const sql of unboxed) {
     mock.resetCalls()
     await run(sql, 'uuid')
-    assert.ok(mock.callCount() > 100 && mock.callCount() < 1500, `${mock.callCount()} strings for ${sql}`)
+    assert.ok(
+      /^select (p|id),/.test(sql) ? mock.callCount() > 100 && mock.callCount() < 1500 : mock.callCount() < 100,
+      `${mock.callCount()} strings for ${sql}`,
+    )
   }
   mock.restore()
   for (const memory of ['4MB', '64kB']) {
@@ -40,6 +43,8 @@ test('UUID keys', async (t) => {
       ...unboxed,
       'select p, id from c_@ full join p_@ on p = id',
       'select count(*) from c_@ a join c_@ b using (p) join p_@ on id = b.p',
+      'select count(*), sum(a.i * b.i), max(b.note) from c_@ a join c_@ b using (p) where a.i % 3 > 0 and b.i % 5 > 0',
+      'select count(*), count(a.i), count(b.i) from c_@ a full join c_@ b on a.p = b.p',
       'select p, i, count(*) from c_@ group by 1, 2',
       'select coalesce(id, p), count(*) from c_@ left join p_@ using (i) group by 1',
     ])

@@ -191,6 +191,7 @@ export const executorKnobs = {
 
 export const executorProbes = [
   'denseFetch',
+  'storedJoinKeys',
   'collatedKeysAbbreviated',
   'distinctParentChecks',
   'keyBatchAbandoned',

@@ -10,6 +10,7 @@
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
+import { ValueSlice } from '../../types/value-slice.ts'
 import type { Eval, Execution } from '../execution.ts'
 import type { JoinTable } from '../join/join-table.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
@@ -44,6 +45,8 @@ export interface JoinedVector {
   readonly width: number
   readonly slot: number
 }
+
+const storedUuid = new ValueSlice()
 
 export class RowBatch {
   count = 0
@@ -134,25 +137,36 @@ export class RowBatch {
     }
   }
 
+  /** Returns the attribute number of a scanned register. */
+  columnOf(register: number): number {
+    const { columns, registers } = this.scan.decoder!
+    return columns[registers.indexOf(register)]
+  }
+
+  /** Returns a scanned UUID of row `i`. A slice is valid until the next call. */
+  uuidAt(column: number, i: number): ValueSlice | string | null {
+    const { access } = this.scan.options
+    const { slabs, slab, valueStart } = this.scan.batch
+    const { bytes, view } = slabs[slab[this.rows[i]]]
+    const start = valueStart[this.rows[i]]
+    const id = view.getUint16(start)
+    // The id of a row with out-of-line values is beyond the layouts.
+    const position = id < access.layouts.length ? access.positionsOf[id][column - 1] : -1
+    if (position < 0 || bytes[start + 2 + (position >> 3)] & (1 << (position & 7)))
+      return access.read(column, bytes, view, start)
+    const { endsStart, offsets, variableStart } = access.layouts[id]
+    storedUuid.bytes = bytes
+    storedUuid.end = start + variableStart + view.getUint32(start + endsStart + 4 * offsets[position])
+    storedUuid.start = storedUuid.end - 16
+    return storedUuid
+  }
+
   /** Looks up a scanned UUID column of all rows, where it is stored. NULL gives -1. */
   findUuids(register: number, map: UuidMap, out: Int32Array): void {
-    const { count, rows } = this
-    const { access, columns, registers } = this.scan.decoder!
-    const column = columns[registers.indexOf(register)]
-    const { slabs, slab, valueStart } = this.scan.batch
-    for (let i = 0; i < count; i++) {
-      const { bytes, view } = slabs[slab[rows[i]]]
-      const start = valueStart[rows[i]]
-      const id = view.getUint16(start)
-      // The id of a row with out-of-line values is beyond the layouts.
-      const position = id < access.layouts.length ? access.positionsOf[id][column - 1] : -1
-      if (position < 0 || bytes[start + 2 + (position >> 3)] & (1 << (position & 7))) {
-        const value = access.read(column, bytes, view, start)
-        out[i] = value === null ? -1 : map.get(value)
-      } else {
-        const { endsStart, offsets, variableStart } = access.layouts[id]
-        out[i] = map.find(bytes, start + variableStart + view.getUint32(start + endsStart + 4 * offsets[position]) - 16)
-      }
+    const column = this.columnOf(register)
+    for (let i = 0; i < this.count; i++) {
+      const key = this.uuidAt(column, i)
+      out[i] = key === null ? -1 : typeof key === 'string' ? map.get(key) : map.find(key.bytes, key.start)
     }
   }
 

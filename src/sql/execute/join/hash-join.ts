@@ -4,11 +4,13 @@
  * Not here: what becomes of a table that grows too large (join-batches.ts), probing in batches (hash-probe.ts).
  */
 
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { uuidOid } from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
+import type { BatchSource } from '../batch/row-batch.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { Condition } from '../operators/basic.ts'
+import type { RowDecoder } from '../scan/decoder.ts'
 import type { HashProbe } from './hash-probe.ts'
 import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
 import { JoinBatches } from './join-batches.ts'
@@ -27,6 +29,11 @@ export class HashJoin extends Join {
   readonly level: number
   /** The registers that are read above. */
   needed: ReadonlySet<number> = new Set()
+  /** The right side's batches, if it is a sequential scan and the only key is one of its UUID columns. */
+  storedKeys: BatchSource | undefined
+  /** Set once this execution reads them: the decoder of the other columns. Null if it does not. */
+  #withoutKey: RowDecoder | null | undefined
+  #keylessDecoder: RowDecoder | undefined
   #limit = 0
   #partitions: JoinBatches | undefined
   /** Undefined once the join has spilled. */
@@ -74,6 +81,7 @@ export class HashJoin extends Join {
   open(x: Execution): void {
     const hasUuidKeys = this.keys.length === 1 && this.keys[0].left.type.oid === uuidOid
     this.table = new JoinTable(this.rightKept, this.#outer, hasUuidKeys)
+    this.#withoutKey = undefined
     this.#built = false
     this.#opened = false
     this.#chain = -1
@@ -91,16 +99,14 @@ export class HashJoin extends Join {
     return this.type === 'right' || this.type === 'full'
   }
   #readRight(x: Execution): Step {
-    const keepAll = this.#outer
     const table = this.table!
+    if (this.#withoutKey === undefined) this.#withoutKey = this.#startStoredKeys(x)
+    const decoder = this.#withoutKey
     for (;;) {
-      const step = this.right.next(x)
+      const step = decoder === null ? this.right.next(x) : this.storedKeys!.next(x)
       if (step !== ROW) return step
-      const key = keyValue(x, this.#rightKey)
-      if (key === undefined && !keepAll) continue
-      const bytes = table.add(key, x.r)
-      this.#bytes += bytes
-      x.grow(bytes)
+      if (decoder === null) this.#add(x, keyValue(x, this.#rightKey))
+      else this.#addBatch(x, decoder)
       if (this.#bytes > this.#limit) {
         // A lower bound, which is reason enough to plan again if the estimate was far below it.
         if (table.rows > this.expectedRight) this.observeRight?.(x, this.right, table.rows)
@@ -109,6 +115,32 @@ export class HashJoin extends Join {
         this.#limit = Number.POSITIVE_INFINITY
       }
     }
+  }
+  #add(x: Execution, key: unknown): void {
+    if (key === undefined && !this.#outer) return
+    const bytes = this.table!.add(key, x.r)
+    this.#bytes += bytes
+    x.grow(bytes)
+  }
+  /** A key that is read above has to be decoded anyway. */
+  #startStoredKeys(x: Execution): RowDecoder | null {
+    const source = this.storedKeys
+    if (source === undefined || this.rightRegisters.includes(this.#rightKey[0].register!) || source.start(x) !== ROW)
+      return null
+    probe('storedJoinKeys')
+    return (this.#keylessDecoder ??= source.scan.decoderOf(new Set(this.rightRegisters)))
+  }
+  #addBatch(x: Execution, decoder: RowDecoder): void {
+    const { batch } = this.storedKeys!
+    const register = this.#rightKey[0].register!
+    const column = batch.columnOf(register)
+    x.r[register] = null
+    for (let i = 0; i < batch.count; i++) {
+      batch.load(x, i, decoder)
+      this.#add(x, batch.uuidAt(column, i) ?? undefined)
+    }
+    // It throws the error of a row after these.
+    batch.clear()
   }
   /** Hands what is in the table over to batches; undefined where it has to stay. */
   #divide(x: Execution): JoinBatches | undefined {
@@ -128,7 +160,13 @@ export class HashJoin extends Join {
     if (batches === undefined) return undefined
     x.shrink(this.#bytes)
     this.#bytes = 0
-    this.table!.visit((key, values) => batches.take(x, key, values))
+    const scan = this.#withoutKey && this.storedKeys!.scan
+    const keyAt = scan ? rightKept.indexOf(this.#rightKey[0].register!) : -1
+    scan?.resume(scan.batch.count)
+    this.table!.visit((key, values) => {
+      if (keyAt >= 0) values[keyAt] = key ?? null
+      batches.take(x, key, values)
+    })
     this.table = undefined
     return batches
   }

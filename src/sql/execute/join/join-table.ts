@@ -52,7 +52,7 @@ export class JoinTable {
   add(key: unknown, r: readonly Value[]): number {
     const registers = this.#registers
     const values = this.values
-    let bytes = 24 + 16 * registers.length
+    let bytes = (this.uuids === undefined ? 24 : 64) + 16 * registers.length
     for (let i = 0; i < registers.length; i++) {
       const value = r[registers[i]]
       values.push(value)

@@ -24,7 +24,7 @@ import type { Eval, Operator } from '../../execute/execution.ts'
 import type { HashJoin } from '../../execute/join/hash-join.ts'
 import { HashProbe } from '../../execute/join/hash-probe.ts'
 import type { AggregateCall, GroupKey } from '../../execute/operators/aggregate.ts'
-import { BatchedScan } from '../../execute/scan/scan.ts'
+import { BatchedScan, SeqScan } from '../../execute/scan/scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { accumulatorOf, decimalSum } from '../../functions/aggregate/accumulators.ts'
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
@@ -88,6 +88,14 @@ export function probeInBatches(join: HashJoin, conditions: readonly Condition[])
   if (tests.length > 0) probe.filter = new BatchFilter(input.scan.options.access, inputs, tests, true)
   left.batches = input
   join.batches = probe
+}
+
+/** Lets a hash join build its table from the stored bytes of a UUID column. */
+export function buildInBatches(join: HashJoin): void {
+  const { right, keys } = join
+  if (keys.length !== 1 || keys[0].left.type.oid !== uuidOid || !(right instanceof SeqScan)) return
+  if ([...right.options.registers].some(([column, register]) => column > 0 && register === keys[0].right.register))
+    join.storedKeys = right.batches = batchesOf(right)
 }
 
 /** What a scan can test in batches: its conditions up to the first that is not understood. */

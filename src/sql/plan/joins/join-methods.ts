@@ -12,7 +12,7 @@ import { type Computation, Materialize, Project } from '../../execute/operators/
 import { Sort } from '../../execute/operators/sort.ts'
 import { drain } from '../../execute/prefetch.ts'
 import type { Type } from '../../types/type.ts'
-import { canProbeInBatches, probeInBatches } from '../clauses/batch-plan.ts'
+import { buildInBatches, canProbeInBatches, probeInBatches } from '../clauses/batch-plan.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
 import { equalityType } from '../expressions/collation.ts'
 import { compile, computeBelow } from '../expressions/compile.ts'
@@ -267,5 +267,6 @@ export function hashJoin(
   const [probed, hashed] = builder.context.reads ? withRecordedKeys(type, inputs, keys, joinKeys) : inputs
   const join = new HashJoin(type, probed, hashed, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
   probeInBatches(join, rest)
+  buildInBatches(join)
   return join
 }

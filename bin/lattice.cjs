@@ -4,7 +4,7 @@
  *
  * `start` and `demo` restart Node with the flags in ./node-flags, because V8 sizes its heap before any script runs:
  *
- *   --max-semi-space-size          short-lived objects of busy sessions outlive a smaller nursery, on worker threads too
+ *   --max-semi-space-size          that of a small database; see src/cli/server/collector-flags.ts
  *   --expose-gc                    idle nodes release memory (src/cli/server/idle-collection.ts)
  *   --fast-properties-soft-limit   see docs/decisions/private-fields.md
  *   the second line                see src/cli/server/collector-flags.ts
@@ -12,7 +12,7 @@
  * The heap may take half of the memory, unless NODE_OPTIONS sets a limit: it holds large transactions.
  */
 const { existsSync, readFileSync } = require('node:fs')
-const { tmpdir } = require('node:os')
+const { availableParallelism, tmpdir } = require('node:os')
 const { join } = require('node:path')
 const { pathToFileURL } = require('node:url')
 
@@ -43,6 +43,10 @@ if (!process.env.NODE_COMPILE_CACHE) {
 
 if (isNode && (args[0] === 'start' || args[0] === 'demo')) {
   const command = [...serverFlags(), ...process.execArgv, main, ...args]
+  // glibc would raise its thresholds up to 32 MiB, and keep freed buffers in eight arenas for each core.
+  process.env.MALLOC_MMAP_THRESHOLD_ ??= '1048576'
+  process.env.MALLOC_TRIM_THRESHOLD_ ??= '4194304'
+  process.env.MALLOC_ARENA_MAX ??= String(availableParallelism())
   // execve keeps the process id. Windows lacks it, and it would close an IPC channel to the parent.
   if (process.execve && process.platform !== 'win32' && !process.channel) {
     process.execve(process.execPath, [process.execPath, ...command], process.env)

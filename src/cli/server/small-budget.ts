@@ -6,19 +6,19 @@ export const smallBudgetBytes = 2 * 1024 ** 3
 /** A fixed threshold gives each large buffer a mapping of its own, which returns to the system when it is freed. */
 const allocator = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576', MALLOC_ARENA_MAX: '2' }
 
-/**
- * Returns only if the process has its flags already, or cannot restart.
- * @param smallBytes the budget, if it was chosen and is small
- */
-export function restartWithFlags(missing: readonly string[], smallBytes: number | undefined): void {
+/** The launchers' threshold. Another one is the user's. */
+const launchedThreshold = '1048576'
+
+/** Returns only if the process has its flags already, or cannot restart. */
+export function restartWithFlags(missing: readonly string[], hasSmallBudget: boolean): void {
   const { execPath, execArgv, argv, env } = process
-  const young = smallBytes && `--max-semi-space-size=${smallBytes < smallBudgetBytes / 2 ? 8 : 32}`
-  const added = young && !execArgv.includes(young) ? [...missing, young] : missing
   // execve would close an IPC channel to the parent.
-  if (added.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc')) return
+  if (missing.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc'))
+    return
+  const tightens = hasSmallBudget && (env.MALLOC_MMAP_THRESHOLD_ ?? launchedThreshold) === launchedThreshold
   process.execve?.(
     execPath,
-    [execPath, ...execArgv, ...added, ...argv.slice(1)],
-    young ? { ...allocator, ...env } : env,
+    [execPath, ...execArgv, ...missing, ...argv.slice(1)],
+    tightens ? { ...env, ...allocator } : env,
   )
 }

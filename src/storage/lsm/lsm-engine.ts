@@ -710,12 +710,13 @@ export class LsmEngine implements Engine {
   }
 
   async #compactOnce(): Promise<boolean> {
-    const did = await this.#compactor.once(this.#byHand).catch(async (error) => {
+    const byHand = this.#byHand
+    const did = await this.#compactor.once(byHand).catch(async (error) => {
       await this.#makeRoom(error)
       throw error
     })
     this.#corruption = undefined
-    if (!did) this.#byHand = false
+    if (!did && byHand) this.#byHand = false
     this.#relieve()
     return did
   }

@@ -27,8 +27,8 @@ export interface System extends AsyncDisposable {
   stopSampling?(): void
   /** Of all nodes. For PostgreSQL: of the primary's processes, including those that have ended. */
   cpuSeconds(): number
-  /** Of the nodes' main threads, which order their commits. 0 for PostgreSQL. */
-  mainThreadSeconds(): number
+  /** Of the nodes' main threads, which order their commits, or only of that behind `url`. 0 for PostgreSQL. */
+  mainThreadSeconds(url?: string): number
 }
 
 /**
@@ -109,11 +109,13 @@ async function lattice(
       return pages.reduce((sum, page) => sum + Number(/^lattice_leases_lost_total\S* (\d+)/m.exec(page)![1]), 0)
     },
     cpuSeconds: () => cpuSeconds(...nodes.map(({ pid }) => pid)),
-    mainThreadSeconds: () =>
-      nodes.reduce(
-        (sum, { pid }) => sum + Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1e9,
-        0,
-      ),
+    mainThreadSeconds: (only) =>
+      nodes
+        .filter(({ url }) => url === (only ?? url))
+        .reduce(
+          (sum, { pid }) => sum + Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1e9,
+          0,
+        ),
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * `npm run bench:traffic`: the latency of a web application's requests beside long work, at an eighth of PostgreSQL's capacity.
  *
- *   node bench/run.ts traffic [--only tracker,invoicing,release,heap,memory] [--systems standalone,three-nodes] [--beside REGEXP]
+ *   node bench/run.ts traffic [--only tracker,invoicing,release,cpu,heap,memory] [--systems standalone,three-nodes] [--beside REGEXP]
  *                             [--rounds 3] [--seconds 3] [--warm 12] [--without KNOB] [--stalls] [--seed 1]
  */
 import { mkdtempDisposableSync } from 'node:fs'
@@ -24,7 +24,7 @@ const applications: Record<string, WebApplication> = { tracker: tracker(), invoi
 if (options.has('without')) process.env.LATTICE_KNOBS = `${options.text('without')}=false`
 using scratch = mkdtempDisposableSync(join(tmpdir(), 'bench-traffic-'))
 
-type Pair = [row: string, unit: 'ms' | '/s', ours: number, peerName: string, peer: number]
+type Pair = [row: string, unit: 'ms' | 'µs' | '/s', ours: number, peerName: string, peer: number]
 
 /** The last release without the scheduler. */
 const unscheduled = '486debbc'
@@ -133,7 +133,29 @@ async function compareReports(name: string, rate: number): Promise<void> {
   })
 }
 
-const parts = options.text('only')?.split(',') ?? [...Object.keys(applications), 'release', 'heap', 'memory']
+/** The main thread limits a node, so this ratio is the most that three machines can serve beyond one. */
+async function compareMainThreads(name: string): Promise<void> {
+  await using single = await startSystem('standalone')
+  await using cluster = await startSystem('three-nodes')
+  const loads = [await Load.deploy(single, applications[name]), await Load.deploy(cluster, applications[name])]
+  const costs = async (load: Load): Promise<number[]> => {
+    const { system } = load
+    const before = system.urls.map((url) => system.mainThreadSeconds(url))
+    const requests = seconds * (await load.saturate(seconds))
+    return system.urls.map((url, i) => (1e6 * (system.mainThreadSeconds(url) - before[i])) / requests)
+  }
+  // Each node compiles its own code.
+  for (const load of loads) await load.saturate(load.system.urls.length * options.number('warm', 12))
+  await rounds(name, async () => {
+    const [[alone], each] = [await costs(loads[0]), await costs(loads[1])]
+    return [
+      ['main thread of the busiest node', 'µs', Math.max(...each), 'Standalone', alone],
+      ['main thread of the idlest node', 'µs', Math.min(...each), 'Standalone', alone],
+    ]
+  })
+}
+
+const parts = options.text('only')?.split(',') ?? [...Object.keys(applications), 'release', 'cpu', 'heap', 'memory']
 for (const name of parts.filter((part) => part in applications)) {
   await using peer = await startSystem('postgresql')
   peer.stopSampling!()
@@ -144,5 +166,6 @@ for (const name of parts.filter((part) => part in applications)) {
     await measure(name, kind as SystemName, postgres, rate)
   if (parts.includes('release')) await compareReports(name, rate)
 }
+if (parts.includes('cpu')) for (const name of Object.keys(applications)) await compareMainThreads(name)
 if (parts.includes('heap')) await connectionHeap(report, scratch.path)
 if (parts.includes('memory')) await memoryMix(report, scratch.path, options.number('seed', 1), 10 * seconds, chosen)

@@ -1,7 +1,7 @@
 /** An online index build beside a write in each of its phases, and REINDEX CONCURRENTLY. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { probeCounts } from '../../src/base/index.ts'
+import { DbError, probeCounts } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { SnapshotLoad } from '../../src/sql/jobs/snapshot-load.ts'
 import { simCluster } from '../../src/testing/index.ts'
@@ -157,5 +157,19 @@ test('a build without writers commits no batch of rows', async () => {
   probeCounts.clear()
   for (const text of ['create index concurrently i on t (v)', 'reindex index concurrently i']) await db.query(text)
   assert.deepEqual([probeCounts.get('indexSnapshotLoaded'), probeCounts.has('indexFilledByRows')], [2, false])
+  await assertIndexEqualsTable(db)
+})
+
+test('an outage after the load costs the build none of its entries', async (t) => {
+  await using cluster = await simCluster({ seed: 1 })
+  const db = cluster.connect(2)
+  await db.script(table)
+  const { mock } = t.mock.method(SnapshotLoad.prototype, 'changedRows')
+  for (const call of [0, 2])
+    mock.mockImplementationOnce(() => {
+      throw new DbError('connection_failure', 'partition is unavailable')
+    }, call)
+  await db.query('create index concurrently i on t (v)')
+  assert.equal(mock.callCount(), 4)
   await assertIndexEqualsTable(db)
 })

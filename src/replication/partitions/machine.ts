@@ -70,7 +70,7 @@ export interface PartitionMachine {
   mayAttach(replica: PartitionReplica): boolean
   /** Whether the partition may be cut now: nothing prepared or in flight lies in it. False: ask again a little later. */
   quiescent(replica: PartitionReplica): boolean
-  /** Whether a large commit is in progress. A split would block other writers while it waited for that. */
+  /** Whether a large commit is in progress, or very many rows are locked. A split would block other writers, or risk the locks. */
   isLoading(replica: PartitionReplica): boolean
   /**
    * The left side has shrunk to its new span: divide what is kept in memory. `right` undefined: the right side is here

@@ -78,8 +78,8 @@ test('locks follow a transfer, a split and two crashes, at a gateway without a r
 })
 
 /** The holder's gateway has no replica, so the others go on while it is paused. */
-async function pausedHolder(t) {
-  const cluster = await start(t, accounts, { lockHandoverMicros: 60_000_000 }, 4)
+async function pausedHolder(t, knobs = {}) {
+  const cluster = await start(t, accounts, { lockHandoverMicros: 60_000_000, ...knobs }, 4)
   const replicas = await cluster.replicasOf('account')
   const gateway = cluster.nodes.find((node) => !replicas.includes(node))!
   const [holder, other] = await sessions(cluster, gateway, replicas.find((node) => node !== 1)!)
@@ -98,6 +98,18 @@ test('a lock is lost if the new leader has granted it', async (t) => {
   await other.query(lockOne)
   await fails()
 })
+
+for (const maxUnpagedBytes of [0, 1 << 18])
+  test(`a lock is lost if a bulk set with ${maxUnpagedBytes} unpaged bytes has had it`, async (t) => {
+    const { cluster, other, fails } = await pausedHolder(t, {
+      explicitRowLocks: 2,
+      maxHandedOverLocks: 4,
+      maxUnpagedBytes,
+    })
+    await cluster.kill(1)
+    await other.query('select from account order by id desc for update')
+    await fails()
+  })
 
 test('a lock is lost if a leader in between has granted it', async (t) => {
   const { cluster, other, replicas, fails } = await pausedHolder(t)

@@ -5,6 +5,7 @@ import { guardedBy } from './parallel-commits.ts'
 const plant = guardedBy('test/sim/handovers.test.ts')
 const retaking = guardedBy('test/sim/transactions/retaken-locks.test.ts')
 const late = guardedBy('test/sim/transactions/late-lock-requests.test.ts')
+const large = guardedBy('test/sim/transactions/large-changes.test.ts')
 const rowLocks = 'transaction/partitions/locks/row-locks.ts'
 const handover = 'transaction/partitions/locks/lock-handover.ts'
 const replica = 'replication/partitions/partition-replica.ts'
@@ -29,6 +30,16 @@ export const handoverPlants: readonly Plant[] = [
     file: handover,
     find: '!tenure || this.#locks.wasContested(text, mode, tenure.since, held)',
     replace: '!tenure',
+  }),
+  retaking('bulk-grant-forgotten', 'A lock returns after a transaction with very many has had it.', /a bulk set/, {
+    file: 'transaction/partitions/locks/recent-grants.ts',
+    find: 'grants.modes |= 1 << mode',
+    replace: '',
+  }),
+  large('backlog-is-outage', 'A request fails while the new leader applies a large commit.', /once elected/, {
+    file: 'transaction/partitions/leases.ts',
+    find: 'local?.isBacklogged &&',
+    replace: 'false &&',
   }),
   retaking('older-lock-retaken', 'A gateway retakes a lock although another leader has served since.', /in between/, {
     file: handover,

@@ -1,0 +1,68 @@
+/** A cluster's memory and leases beside changes of many rows in many partitions. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { probeCounts } from '../../../src/base/index.ts'
+import { TransactionMachine } from '../../../src/transaction/partitions/machine.ts'
+import { accounts, column, send, sessions, spread, start } from './sessions.ts'
+
+const bulk = { explicitRowLocks: 2, maxHandedOverLocks: 4, validatedLocksPerRequest: 4, lockHandoverGrants: 15 }
+const unlocked = 'select id from account order by id for update skip locked'
+
+for (const order of ['id', 'md5(id::text)'])
+  test(`bulk locks in the order of ${order} pin their lease, and return after it lapses`, async (t) => {
+    const cluster = await start(t, accounts, bulk)
+    const [holder, other] = await sessions(cluster, 2, 3)
+    await holder.query(`begin; select from account where id <> 7 order by ${order} for update`)
+    await assert.rejects(cluster.transferPartition(0, 3), /rows are locked/)
+    probeCounts.clear()
+    cluster.pause(1)
+    await cluster.advance('2s')
+    cluster.resume(1)
+    await cluster.advance('5s')
+    assert.ok(probeCounts.get('bulkLocksLost'))
+    assert.deepEqual(await column(other, unlocked), [7])
+    await holder.query('delete from account where id > 7; commit')
+    await cluster.advance('1s')
+    await cluster.transferPartition(0, 1)
+    assert.deepEqual(await column(other, unlocked), [0, 1, 2, 3, 4, 5, 6, 7])
+  })
+
+test('a replica that is applying a large commit takes no lease, and is waited for once elected', async (t) => {
+  const cluster = await start(t, accounts, { slicedEntryBytes: 400 })
+  const [writer, reader] = await sessions(cluster, 1, 3)
+  const { applySlices } = TransactionMachine.prototype
+  const finished = Promise.withResolvers<void>()
+  t.mock.method(TransactionMachine.prototype, 'applySlices', function (replica, ...rest) {
+    const slices = applySlices.call(this, replica, ...rest)
+    return slices && replica.raft.role !== 'leader' ? finished.promise.then(() => slices) : slices
+  })
+  try {
+    await writer.query('update account set balance = 1')
+    await cluster.advance('200ms')
+    await assert.rejects(cluster.transferPartition(0, 2), /applying a large commit/)
+    await cluster.kill(1)
+    const read = send(reader, 'select from account where id = 1 for update')
+    await cluster.advance('20s')
+    assert.equal(read.state, 'waiting', 'the request gave up')
+    finished.resolve()
+    assert.equal(await read.ended, 'ok')
+  } finally {
+    finished.resolve()
+  }
+})
+
+test('a follower catches up from entries that the log cache has evicted', async (t) => {
+  const cluster = await start(t, accounts, { nodeLogCacheBytes: 512, raftInflightBytes: 1024 })
+  await spread(cluster)
+  const [writer] = await sessions(cluster, 1)
+  await cluster.kill(3)
+  probeCounts.clear()
+  for (let i = 0; i < 20; i++) await writer.query('update account set balance = balance + 1')
+  await cluster.restart(3)
+  await cluster.advance('5s')
+  assert.ok(probeCounts.get('raftLogEvicted') && probeCounts.get('raftEntriesFromDisk'))
+  await cluster.kill(1)
+  const [reader] = await sessions(cluster, 3)
+  await reader.query('update account set balance = balance + 1')
+  assert.deepEqual(await column(reader, 'select distinct balance from account'), [121])
+})

@@ -65,6 +65,8 @@ export const transactionKnobs = {
   lockHandoverGrants: threshold(100_000, 2),
   /** A transaction with more row locks at a node pins their leases, and retakes the locks if a lease lapses. */
   maxHandedOverLocks: threshold(30_000, 2_000),
+  /** The keys of a larger sorted prepare are searched, instead of being entered into a map. */
+  minSearchedPrepareKeys: threshold(128, 1),
   /** The longest that it waits for gateways to retake their locks before it grants others. */
   lockRecallMs: threshold(200, 1),
   /** How long a silent gateway keeps the locks that others want. */
@@ -200,6 +202,7 @@ export const transactionProbes = [
   'settlementInterrupted',
   'snapshotMoved',
   'snapshotStaysUncertain',
+  'sortedPrepare',
   'stagedCommitAborted',
   'stagedCommitRecovered',
   'stagedIntervalsDisjoint',

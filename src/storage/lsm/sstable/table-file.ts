@@ -425,11 +425,13 @@ export class TableFile {
   }
 
   #open(index: number, raw: Uint8Array): Run {
-    const { bytes, keyStart } = this.index
-    // A chunk is read once.
+    const { bytes, keyStart, count } = this.index
+    // A chunk is read once. The last one's block is also where searches for absent rows end.
+    const next = index + 1
     if (
       raw.length > scratch.length &&
-      isTransactionState(bytes, keyStart[index], keyStart[index + 1] - keyStart[index])
+      next < count &&
+      isTransactionState(bytes, keyStart[next], keyStart[next + 1] - keyStart[next])
     )
       return openOutline(raw)
     const { shared } = this.#cache

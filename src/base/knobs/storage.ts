@@ -90,6 +90,8 @@ export const storageKnobs = {
   maxCachedExpansions: threshold(128, 1),
   /** A larger manifest is rewritten. */
   maxManifestBytes: threshold(1 << 20, 2048),
+  /** The share of level 0's limit at which a bulk load waits. */
+  loadStallShare: threshold(0.5, 0.1),
   /** Bulk loads that an engine applies concurrently. */
   maxConcurrentLoads: threshold(2, 1),
   /** SSTables that a bulk load builds concurrently. */
@@ -141,6 +143,7 @@ export const storageKnobs = {
 }
 
 export const storageProbes = [
+  'loadThrottled',
   'readCompaction',
   'scanBypassedCache',
   'learnedIndex',

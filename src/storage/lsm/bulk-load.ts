@@ -40,6 +40,8 @@ export interface LoadHost {
   readonly set: TableSet
   readonly settings: LsmSettings
   readonly arenas: Arenas
+  /** Resolves when level 0 can take another table. */
+  throttle(): Promise<void>
   /**
    * Adds the tables, unless cancelled. Returns false if it could not.
    * @param vacant their spans, if those have no other versions. They then go to `loadLevel`, and otherwise to level 0

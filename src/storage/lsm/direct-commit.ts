@@ -12,7 +12,7 @@ import type { TableImage } from './sstable/table-builder.ts'
 import { metaOf, type TableMeta } from './sstable/table-meta.ts'
 import { decodeSegment, isSegment } from './sstable/table-segment.ts'
 
-type Host = Omit<LoadHost, 'engine' | 'install'>
+type Host = Omit<LoadHost, 'engine' | 'install' | 'throttle'>
 
 export interface CommitTables {
   /** Of the segments. Each has a span in `vacant`. */

@@ -14,6 +14,7 @@ import {
   DbError,
   knobs,
   maxTimestamp,
+  probe,
   Semaphore,
   type Step,
   storageOfKey,
@@ -238,8 +239,20 @@ export class LsmEngine implements Engine {
     const settings = this.#settings
     if (settings.holdFlush || settings.ballast?.full) return parts
     const install: LoadHost['install'] = (tables, vacant) => this.#install(tables, vacant, cancelled)
-    const host = { io: this.#io, engine: this, set: this.#set, settings, arenas: this.#loadArenas, install }
+    const throttle = (): Promise<void> => this.#throttleLoad()
+    const host = { io: this.#io, engine: this, set: this.#set, settings, arenas: this.#loadArenas, install, throttle }
     return new BulkLoad(host, timestamp, () => this.#closed || cancelled()).run(parts, this.#loadPermits)
+  }
+
+  /** A load waits for compaction well before other writes would have to. */
+  async #throttleLoad(): Promise<void> {
+    const { stallTables, ballast } = this.#settings
+    while (this.#set.version.levels[0].length >= knobs.loadStallShare * stallTables && !ballast?.full) {
+      probe('loadThrottled')
+      const progressed = new Promise<boolean>((done) => this.#stallWaiters.push(() => done(true)))
+      if (!(await Promise.race([progressed, this.#compacting.idle()]))) break
+    }
+    await this.unstalled()
   }
 
   get commitsDirectly(): boolean {

@@ -80,8 +80,8 @@ export class OverlyingLoad {
   }
 
   async #load(arena: SharedArrayBuffer, ends: readonly number[]): Promise<boolean> {
-    const { io, set, arenas, engine, install } = this.#host
-    await engine.unstalled()
+    const { io, set, arenas, throttle, install } = this.#host
+    await throttle()
     const file = set.newFile()
     const room = arenas.take(0)
     let isLoaded = false

@@ -48,6 +48,7 @@ function show(pick: Pick | undefined): string {
 }
 
 const script: [what: string, levels: string, collected: number, expected: string][] = [
+  ['an overgrown level 1 goes before level 0', 'a-z 1 a-z 1 a-z 1 | a-z 3000', 0, 'move 1→2: a-z'],
   ['an empty store', '', 0, 'nothing'],
   ['few tables in level 0', 'a-c 10 a-c 10', 0, 'nothing'],
   ['level 0 over nothing: the oldest moves', 'a-c 10 b-d 10 c-z 10', 0, 'move 0→1: c-z'],
@@ -59,7 +60,7 @@ const script: [what: string, levels: string, collected: number, expected: string
     'merge 1→2: f-m with g-h',
   ],
   ['nothing beneath it: it moves', '| a-f 600 f-m 600 | a-e 500', 0, 'move 1→2: f-m'],
-  ['level 0 before deeper levels', 'a-b 1 a-b 1 a-b 1 | a-z 5000', 0, 'merge 0→1: a-b a-b a-b with a-z'],
+  ['level 0 before deeper levels', 'a-b 1 a-b 1 a-b 1 | a-z 900 | a-z 50000', 0, 'merge 0→1: a-b a-b a-b with a-z'],
   ['garbage that is not old enough', '| a-f 10 !50', 49, 'nothing'],
   ['garbage with nothing beneath: in place', '| a-f 10 !50', 50, 'merge 1→1: a-f'],
   ['garbage above something: downwards', '| a-f 10 !50 | | b-c 10', 50, 'merge 1→2: a-f'],

@@ -55,7 +55,8 @@ export function pickCompaction(levels: Levels, collected: Timestamp, rules: Pick
     if (score >= bestScore && (score > bestScore || best === 0)) {
       best = level
       bestScore = score
-      if (level === 0) break // reads pay for every table of level 0
+      // Reads pay for every table of level 0. But each merge rewrites all of level 1, which must not grow without bound.
+      if (level === 0 && score >= levelScore(levels, 1, rules)) break
     }
   }
   if (levelScore(levels, best, rules) >= 1)

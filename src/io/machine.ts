@@ -38,6 +38,8 @@ export interface Machine {
   /** Cheap enough to call every few milliseconds. The sizes are this thread's, with their garbage. */
   footprint(): { readonly heapBytes: number; readonly bufferBytes: number }
   residentBytes(): number
+  /** The part of the heap's bytes that is in the young generation, whose size is fixed. */
+  youngBytes?(): number
   /** The idle time of all the machine's cores since it started. */
   idleMicros(): number
   /** Whether the main thread's requests wait for a core. Cheap enough to call in every turn. */

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { MemoryGuard } from './memory-guard.ts'
 
 /** Checks a process with a budget of 1,000 bytes once. */
-function check({ garbage = 0, live = 0, resident = 0, isExplicit = true }) {
+function check({ garbage = 0, live = 0, resident = 0, young = 0, noteExcess = (_bytes) => {}, isExplicit = true }) {
   const events: string[] = []
   const session = (name: string, used: number) => ({
     task: { usedMicros: 1, isLong: true },
@@ -18,12 +18,16 @@ function check({ garbage = 0, live = 0, resident = 0, isExplicit = true }) {
     io: {
       clock: { monotonicMicros: () => 1e6 },
       tasks: { heapBytes: 1e6 },
-      machine: { footprint: () => ({ heapBytes: live + garbage, bufferBytes: 0 }), residentBytes: () => resident },
+      machine: {
+        footprint: () => ({ heapBytes: live + garbage, bufferBytes: 0 }),
+        residentBytes: () => resident,
+        youngBytes: () => young,
+      },
       threads: { collectGarbage },
     },
     store: { budget: { isExplicit, total: 1000 } },
     sessions: new Set([session('small', 10), session('large', 300)]),
-    memory: { exhausted() {} },
+    memory: { exhausted() {}, noteExcess },
     plans: { shrinkTo() {} },
   }).check()
   return events.join(', ')
@@ -39,6 +43,12 @@ test('a process tolerates less garbage the further it is over its budget', () =>
   ])
     assert.equal(check({ resident, garbage }), expected, `${garbage} of ${resident}`)
   assert.equal(check({ resident: 5000, garbage: 400, isExplicit: false }), '')
+})
+
+test('young garbage forces no collection, and an excess shrinks the cache', (t) => {
+  const noteExcess = t.mock.fn()
+  assert.equal(check({ resident: 1100, garbage: 60, young: 32, noteExcess }), '')
+  assert.deepEqual(noteExcess.mock.calls[0].arguments, [150])
 })
 
 test('the largest statement fails only if live objects take half of the budget', () => {

@@ -1,6 +1,6 @@
 /**
  * Checks the process's real memory, because accounts see neither garbage nor every allocation. Near the budget it collects
- * garbage. If live objects are still too many, it fails the statement that most likely holds them.
+ * garbage and shrinks the cache. If live objects are still too many, it fails the statement that most likely holds them.
  */
 import { knobs, probe } from '../base/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
@@ -34,7 +34,10 @@ export class MemoryGuard {
     // The further the process is over its budget, the less garbage it tolerates.
     const resident =
       growth > total * knobs.overBudgetGarbageShare ? this.#residentBytes(now, heapBytes + bufferBytes, total) : 0
-    const isOverBudget = resident > (growth > total * knobs.nearBudgetGarbageShare ? 0.9 : 1.08) * total
+    const garbage = resident > 0.9 * total ? growth - (io.machine!.youngBytes?.() ?? 0) : 0
+    const isOverBudget =
+      garbage > total * (resident > 1.08 * total ? knobs.overBudgetGarbageShare : knobs.nearBudgetGarbageShare)
+    if (resident > 0) this.#database.memory.noteExcess(resident - 0.95 * total)
     if (!isOverBudget && !(heapBytes > heapLimit && growth > heapLimit / 10)) return
     probe('collectionForced')
     io.threads!.collectGarbage()

@@ -1,6 +1,6 @@
 /** Resource usage and CPU profiles of this process. */
 import { cpus, totalmem } from 'node:os'
-import { getHeapStatistics } from 'node:v8'
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 import type { LineSeal, LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
 import { cgroupMemoryLimit } from './cgroup.ts'
@@ -33,6 +33,10 @@ export class NodeMachine implements Machine {
       ),
       heapBytes: getHeapStatistics().used_heap_size,
     }
+  }
+
+  youngBytes(): number {
+    return getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_used_size ?? 0
   }
 
   footprint(): ReturnType<Machine['footprint']> {

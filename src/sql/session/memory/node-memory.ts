@@ -40,6 +40,7 @@ export class NodeMemory {
   readonly holders = new Set<MemoryHolder>()
   /** Called while memory is scarce. */
   onPressure: () => void = () => {}
+  #excessBytes = 0
   readonly #store: TransactionStore
   /** With worker threads: the KiB that each thread's sessions hold, and last their sum. */
   #counters: Int32Array | undefined
@@ -104,11 +105,18 @@ export class NodeMemory {
     return 2 * this.used > this.sessions.limit
   }
 
+  /** The process is this much too large, from memory that no account sees. The cache gives up as much, up to a third of itself. */
+  noteExcess(bytes: number): void {
+    const before = this.#excessBytes
+    this.#excessBytes = Math.max(0, Math.min(bytes, this.#store.budget!.cache / 3))
+    if (this.#excessBytes !== before) this.changed()
+  }
+
   /** Call it after a charge or a release. */
   changed(): void {
     if (this.#counters !== undefined) publish(this.#counters, this.#thread, this.sessions.used)
     const { budget, engine } = this.#store
-    if (budget !== undefined) engine.lendCache?.(Math.max(0, this.used - budget.queries))
+    if (budget !== undefined) engine.lendCache?.(Math.max(0, this.used - budget.queries) + this.#excessBytes)
     if (this.isScarce) this.onPressure()
   }
 

@@ -39,8 +39,11 @@ export class Leases {
   serving(key: Uint8Array, at: Timestamp): PartitionReplica {
     const replica = this.serves(key, at)
     if (replica !== undefined) return replica
-    const local = this.#host.replicaFor(key)
-    throw new Misrouted(this.#host.router.find(key), local?.isBacklogged && local.leaderNode !== 0 && local.hasMajority)
+    // After a split that this node has yet to apply, the routes no longer lead to its replica.
+    const { replicas, router } = this.#host
+    const local =
+      this.#host.replicaFor(key) ?? replicas.values().find((one) => one.isBacklogged && covers(one.partition, key))
+    throw new Misrouted(router.find(key), local?.isBacklogged)
   }
 
   /** Like `serving`, but returns undefined instead of throwing. */

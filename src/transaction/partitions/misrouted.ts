@@ -7,7 +7,7 @@ import type { Route } from '../../replication/index.ts'
 export class Misrouted extends DbError {
   /** Where the node that was asked believes the key to be. */
   readonly route: Route | undefined
-  /** The partition has a leader, and the replica is working off committed entries. That may delay the next lease. */
+  /** The node is working off committed entries. That may delay the next lease. */
   readonly isBacklogged: boolean
 
   constructor(route: Route | undefined, isBacklogged = false) {

@@ -155,7 +155,7 @@ interface Wait {
 }
 
 type RoutingHost = Pick<Host, 'io' | 'nodeId' | 'now' | 'transport' | 'peers' | 'liveness' | 'health' | 'heartbeats'> &
-  Pick<Host, 'router' | 'directory' | 'replicas' | 'replicaFor' | 'lifecycle'>
+  Pick<Host, 'router' | 'directory' | 'replicas' | 'replicaFor' | 'lifecycle' | 'engine'>
 
 export class Routing {
   readonly background: BackgroundWork
@@ -191,6 +191,7 @@ export class Routing {
   ): Promise<A> {
     const { io, liveness, router, directory } = this.#host
     let deadline = this.#host.now() + patienceMs * 1000
+    let backlogEnd: number | undefined
     let failed = 0
     let guessed = 0
     for (let turn = 0; ; turn++) {
@@ -211,9 +212,10 @@ export class Routing {
       } catch (error) {
         if (io.dead) throw error
         responded = error instanceof Misrouted
-        if (error instanceof Misrouted && error.isBacklogged) {
+        if (error instanceof Misrouted && this.#isBacklogged(error) && !this.#lacksMajority(key)) {
           probe('backlogAwaited')
-          deadline = this.#host.now() + patienceMs * 1000
+          backlogEnd ??= this.#host.now() + knobs.liveRequestMs * 1000
+          if (this.#host.now() < backlogEnd) deadline = this.#host.now() + patienceMs * 1000
         }
         if (error instanceof Misrouted) this.#learn(error, key, node)
         else if (error instanceof Regroup) {
@@ -296,10 +298,18 @@ export class Routing {
 
   /** Throws connection_failure if most replicas of the key's partition are known to be unreachable. */
   requireMajority(key: Uint8Array): void {
+    if (this.#lacksMajority(key)) throw new DbError('connection_failure', describeOutage(this.#host, key))
+  }
+
+  #lacksMajority(key: Uint8Array): boolean {
     const { router, liveness } = this.#host
     const nodes = router.isComplete ? router.find(key)?.nodes : undefined
-    if (nodes !== undefined && 2 * nodes.filter((node) => liveness.hears(node)).length < nodes.length)
-      throw new DbError('connection_failure', describeOutage(this.#host, key))
+    return nodes !== undefined && 2 * nodes.filter((node) => liveness.hears(node)).length < nodes.length
+  }
+
+  /** During a write stall a node applies no split and no first entry of a term, so a partition can lack its lease, or its route. */
+  #isBacklogged(error: Misrouted): boolean {
+    return error.isBacklogged || this.#host.engine.stalled
   }
 
   /** Who leads the key's partition, as far as this node knows; 0 when nobody is known to. */
@@ -386,7 +396,7 @@ export class Routing {
       return answer
     }
     if (status === 2) throw new Regroup(decodeRoute(read.block()))
-    throw new Misrouted(read.done ? undefined : decodeRoute(read.block()), !read.done)
+    throw new Misrouted(read.done ? undefined : decodeRoute(read.block()), status === 3)
   }
 
   async #answer(from: number, body: Uint8Array): Promise<Uint8Array> {
@@ -400,10 +410,9 @@ export class Routing {
     } catch (error) {
       if (!(error instanceof Misrouted || error instanceof Regroup)) throw error
       const out = new ByteWriter(128)
-      out.u8(error instanceof Regroup ? 2 : 1)
+      // An earlier release takes 3 for 1.
+      out.u8(error instanceof Regroup ? 2 : this.#isBacklogged(error) ? 3 : 1)
       if (error.route !== undefined) out.block(encodeRoute(error.route))
-      // An earlier release ignores this byte.
-      if (error.route !== undefined && error instanceof Misrouted && error.isBacklogged) out.u8(1)
       return out.take()
     }
   }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeCounts } from '../../../src/base/index.ts'
+import { LsmEngine } from '../../../src/storage/lsm/lsm-engine.ts'
 import { TransactionMachine } from '../../../src/transaction/partitions/machine.ts'
 import { accounts, column, send, sessions, spread, start } from './sessions.ts'
 
@@ -50,6 +51,38 @@ test('a replica that is applying a large commit takes no lease, and is waited fo
     finished.resolve()
   }
 })
+
+for (const stalledNodes of [[1], [2, 3]])
+  test(`requests outlast a split during a write stall of nodes ${stalledNodes}`, async (t) => {
+    const engines = new Set<LsmEngine>()
+    const { apply } = LsmEngine.prototype
+    const noting = t.mock.method(LsmEngine.prototype, 'apply', function (...args) {
+      engines.add(this)
+      apply.apply(this, args)
+    })
+    const cluster = await start(t, accounts)
+    noting.mock.restore()
+    const clients = await sessions(cluster, 1, 1, 2, 2)
+    const relieved = Promise.withResolvers<void>()
+    const stalled = stalledNodes.map((node) => [...engines].slice(-3)[node - 1])
+    for (const engine of stalled)
+      Object.defineProperties(engine, {
+        stalled: { value: true, writable: true },
+        unstalled: { value: () => relieved.promise },
+      })
+    const split = cluster.splitAt('account', 15).catch(() => {})
+    await cluster.advance('3s')
+    const reads = clients.map((client, i) =>
+      send(client, `select from account where id = ${i + 20 * (i % 2)} for update`),
+    )
+    await cluster.advance('12s')
+    const states = reads.map(({ state }) => state)
+    for (const engine of stalled) Object.assign(engine, { stalled: false })
+    relieved.resolve()
+    await split
+    assert.deepEqual(await Promise.all(reads.map(({ ended }) => ended)), ['ok', 'ok', 'ok', 'ok'])
+    assert.ok(states.includes('waiting'))
+  })
 
 test('a follower catches up from entries that the log cache has evicted', async (t) => {
   const cluster = await start(t, accounts, { nodeLogCacheBytes: 512, raftInflightBytes: 1024 })

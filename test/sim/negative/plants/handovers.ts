@@ -38,8 +38,8 @@ export const handoverPlants: readonly Plant[] = [
   }),
   large('backlog-is-outage', 'A request fails while the new leader applies a large commit.', /once elected/, {
     file: 'transaction/partitions/leases.ts',
-    find: 'local?.isBacklogged &&',
-    replace: 'false &&',
+    find: 'local?.isBacklogged',
+    replace: 'false',
   }),
   retaking('older-lock-retaken', 'A gateway retakes a lock although another leader has served since.', /in between/, {
     file: handover,

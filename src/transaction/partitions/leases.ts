@@ -42,7 +42,7 @@ export class Leases {
     // After a split that this node has yet to apply, the routes no longer lead to its replica.
     const { replicas, router } = this.#host
     const local =
-      this.#host.replicaFor(key) ?? replicas.values().find((one) => one.isBacklogged && covers(one.partition, key))
+      this.#host.replicaFor(key) ?? [...replicas.values()].find((one) => one.isBacklogged && covers(one.partition, key))
     throw new Misrouted(router.find(key), local?.isBacklogged)
   }
 

@@ -204,9 +204,12 @@ export const largeValueMark = 0xff
 /** The fifth byte of a key under storage id 0. Only transaction state and commit tokens are replicated by Raft. */
 export const nodeLocalSpaces = { replicas: 0, transactions: 1, events: 2, quorum: 3, tokens: 4 } as const
 
-/** Whether a key holds a prepare, a commit record or a chunk. Such a key ends with a transaction id of 8 bytes. */
-export function isTransactionState(bytes: Uint8Array, start: number, length: number): boolean {
-  if (length < 16 || bytes[start + 4] !== nodeLocalSpaces.transactions) return false
+/** Format: precedes the transaction id of 8 bytes that ends the key of a large commit's chunk. */
+export const chunkMark = 0x43
+
+export function isChunkKey(bytes: Uint8Array, start: number, length: number): boolean {
+  if (length < 16 || bytes[start + 4] !== nodeLocalSpaces.transactions || bytes[start + length - 9] !== chunkMark)
+    return false
   return (bytes[start] | bytes[start + 1] | bytes[start + 2] | bytes[start + 3]) === storageIds.internal
 }
 

@@ -11,7 +11,7 @@ test('a deleted chunk is dropped at once, and a deleted row stays for its reader
   const sim = simIo(1)
   await sim.run(async () => {
     const engine = await openEngine({ io: sim.io, directory: '/data' })
-    const [chunk, row] = ['\0\0\0\0\x01a key and a transaction', '\0\0\0\x20\x01a key of the same size']
+    const [chunk, row] = ['\0\0\0\0\x01a key C12345678', '\0\0\0\x20\x01a key C12345678']
     write(engine, 1, { [chunk]: 'x'.repeat(100_000), [row]: 'kept' })
     await engine.flush()
     write(engine, 2, { [chunk]: undefined, [row]: undefined })

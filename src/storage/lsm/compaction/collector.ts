@@ -4,11 +4,11 @@
  *   threshold T      v9  v8 │ v5  v3  v1        kept: all above T, and the newest at or below it (what a read at T sees)
  *                           T                   dropped: the rest; a deletion at or below T too, where nothing is beneath
  *
- * Prepares and chunks have no readers in the past, so only their newest version is kept.
+ * The chunks of large commits have no readers in the past, so only their newest version is kept.
  *
  * Not here: where versions come from (flush.ts, merge.ts).
  */
-import { isTransactionState, type Timestamp } from '../../../base/index.ts'
+import { isChunkKey, type Timestamp } from '../../../base/index.ts'
 import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from '../run.ts'
 import type { TableBuilder } from '../sstable/table-builder.ts'
 
@@ -53,7 +53,7 @@ export class Collector {
       this.#written = false
     } else if (this.#covered || timestamp === this.#last)
       return // an equal timestamp was replaced by what came first
-    else if (isTransactionState(bytes, start, info & keyLengthMask)) return
+    else if (isChunkKey(bytes, start, info & keyLengthMask)) return
     this.#last = timestamp
     if (timestamp <= this.#threshold) {
       this.#covered = true

@@ -9,7 +9,7 @@
 import { crc32 } from 'node:zlib'
 import {
   formats,
-  isTransactionState,
+  isChunkKey,
   largeValueMark,
   nodeLocalSpaces,
   storageIds,
@@ -299,8 +299,7 @@ export class TableBuilder {
     const columnar = this.#shape && encodeColumnar(blockEntries(raw), this.#shape)
     if (columnar !== undefined) this.#version = Math.max(this.#version, columnarVersion)
     // A chunk is deleted by its commit, and is often compressed already.
-    const isChunk =
-      raw.length > 2 * this.#format.blockBytes && isTransactionState(this.#lastKey, 0, this.#lastKey.length)
+    const isChunk = raw.length > 2 * this.#format.blockBytes && isChunkKey(this.#lastKey, 0, this.#lastKey.length)
     const offset = this.#section(columnar ?? raw, isChunk ? 'none' : this.#codec)
     this.#index.push({
       key,

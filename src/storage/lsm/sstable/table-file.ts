@@ -7,7 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib'
-import { assert, checkVersion, DbError, formats, isTransactionState, knobs, storageIds } from '../../../base/index.ts'
+import { assert, checkVersion, DbError, formats, isChunkKey, knobs, storageIds } from '../../../base/index.ts'
 import { getSafe } from '../../../encoding/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import { ColdFile } from '../../cold/cold-file.ts'
@@ -431,7 +431,7 @@ export class TableFile {
     if (
       raw.length > scratch.length &&
       next < count &&
-      isTransactionState(bytes, keyStart[next], keyStart[next + 1] - keyStart[next])
+      isChunkKey(bytes, keyStart[next], keyStart[next + 1] - keyStart[next])
     )
       return openOutline(raw)
     const { shared } = this.#cache

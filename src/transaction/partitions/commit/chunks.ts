@@ -12,7 +12,7 @@
  * Not here: applying (machine.ts), proposing (large-commits.ts), sending (coordinator.ts).
  */
 
-import { successor, type Timestamp } from '../../../base/index.ts'
+import { chunkMark, successor, type Timestamp } from '../../../base/index.ts'
 import { block, i64, rest, struct, u32 } from '../../../encoding/codec.ts'
 import { ByteReader, ByteWriter, type WriteSetBuilder, writeSetHeader } from '../../../encoding/index.ts'
 import { addressedKey } from '../../../replication/index.ts'
@@ -20,7 +20,8 @@ import type { Span } from '../../../storage/index.ts'
 import { hashOf } from '../../buffer/key-table.ts'
 import { borrowKey, keyText } from '../../buffer/key-text.ts'
 
-export const chunkMark = 0x43
+export { chunkMark }
+
 /** Their deletion is one step of the engine. */
 export const maxChunks = 4000
 

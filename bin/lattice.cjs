@@ -4,7 +4,7 @@
  *
  * `start` and `demo` restart Node with the flags in ./node-flags, because V8 sizes its heap before any script runs:
  *
- *   --max-semi-space-size          that of a small database; see src/cli/server/collector-flags.ts
+ *   --max-semi-space-size          short-lived objects of busy sessions outlive a smaller nursery, on worker threads too
  *   --expose-gc                    idle nodes release memory (src/cli/server/idle-collection.ts)
  *   --fast-properties-soft-limit   see docs/decisions/private-fields.md
  *   the second line                see src/cli/server/collector-flags.ts

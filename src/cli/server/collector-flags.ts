@@ -39,25 +39,6 @@ export function missingCollectorFlags(
   return wanted.filter((flag) => [...unset, ...given].findLast((one) => nameOf(one) === nameOf(flag)) !== flag)
 }
 
-/** Estimate: above this size of its SSTables, a node's cache outweighs a large young generation. */
-const smallStoreBytes = 256 * 1024 * 1024
-
-/**
- * Returns the flag for the young generation, unless the process has it. V8 sizes that once, and each thread takes up to twice as
- * much. The short-lived objects of many busy sessions outlive a small one.
- */
-export function missingNurseryFlag(
-  connections: number,
-  { isExplicit, total }: MemoryBudget,
-  storedBytes: number,
-  given: readonly string[] = process.execArgv,
-): string[] {
-  let mebibytes = isExplicit || connections > manyConnections || storedBytes > smallStoreBytes ? 64 : 16
-  if (isExplicit && total < smallBudgetBytes) mebibytes = total < smallBudgetBytes / 2 ? 8 : 32
-  const flag = `--max-semi-space-size=${mebibytes}`
-  return given.includes(flag) ? [] : [flag]
-}
-
 /** The last resort of a process that could not restart: Node does not promise that V8 obeys a late flag. */
 export function tuneCollector(connections: number, budget: MemoryBudget): void {
   for (const flag of missingCollectorFlags(connections, budget)) setFlagsFromString(flag)

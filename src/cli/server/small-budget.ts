@@ -9,16 +9,19 @@ const allocator = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1
 /** The launchers' threshold. Another one is the user's. */
 const launchedThreshold = '1048576'
 
-/** Returns only if the process has its flags already, or cannot restart. */
-export function restartWithFlags(missing: readonly string[], hasSmallBudget: boolean): void {
+/**
+ * Returns only if the process has its flags already, or cannot restart.
+ * @param smallBytes the budget, if it was chosen and is small
+ */
+export function restartWithFlags(missing: readonly string[], smallBytes: number | undefined): void {
   const { execPath, execArgv, argv, env } = process
+  const young = smallBytes && `--max-semi-space-size=${smallBytes < smallBudgetBytes / 2 ? 8 : 32}`
+  const added = young && !execArgv.includes(young) ? [...missing, young] : missing
   // execve would close an IPC channel to the parent.
-  if (missing.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc'))
-    return
-  const tightens = hasSmallBudget && (env.MALLOC_MMAP_THRESHOLD_ ?? launchedThreshold) === launchedThreshold
+  if (added.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc')) return
   process.execve?.(
     execPath,
-    [execPath, ...execArgv, ...missing, ...argv.slice(1)],
-    tightens ? { ...env, ...allocator } : env,
+    [execPath, ...execArgv, ...added, ...argv.slice(1)],
+    young && (env.MALLOC_MMAP_THRESHOLD_ ?? launchedThreshold) === launchedThreshold ? { ...env, ...allocator } : env,
   )
 }

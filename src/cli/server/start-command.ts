@@ -6,13 +6,12 @@
  *
  * Not here: what a node is (node/).
  */
-import { globSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { statSync } from 'node:fs'
 import { nodeIo } from '../../io/node/index.ts'
 import { checkConfig, type RunningNode, readConfigFile, serverBudget } from '../../node/index.ts'
 import { demoControl } from '../demo/demo-control.ts'
 import { refuseStores } from '../supervisor/store-plan.ts'
-import { missingCollectorFlags, missingNurseryFlag } from './collector-flags.ts'
+import { missingCollectorFlags } from './collector-flags.ts'
 import { serveNode } from './serve-node.ts'
 import { restartWithFlags, smallBudgetBytes } from './small-budget.ts'
 
@@ -70,13 +69,10 @@ export async function runStart(options: StartOptions): Promise<void> {
     path ?? 'the command line',
   )
   const isSmall = (config.memory.total ?? smallBudgetBytes) < smallBudgetBytes
-  const [{ connections }, shares] = [config.limits, serverBudget(reader, config.memory)]
-  const missing = [
-    ...missingCollectorFlags(connections, shares),
-    ...missingNurseryFlag(connections, shares, storedBytes(config.data)),
-  ]
+  const missing = missingCollectorFlags(config.limits.connections, serverBudget(reader, config.memory))
   // A pipe cannot be read again.
-  if (path === undefined || statSync(path).isFile()) restartWithFlags(missing, isSmall)
+  if (path === undefined || statSync(path).isFile())
+    restartWithFlags(missing, isSmall ? config.memory.total : undefined)
   if (config.processes !== undefined) {
     const { supervise } = await import('../supervisor/supervisor.ts')
     return supervise(config, stopSignal())
@@ -106,15 +102,3 @@ export function stopSignal(): Promise<void> {
 }
 
 export type { RunningNode }
-
-/** Of the node's stores. Opening the directory reports what is wrong with it. */
-function storedBytes(data: string): number {
-  try {
-    return globSync(['store/*', 'store-*/store/*'], { cwd: data }).reduce(
-      (sum, file) => sum + statSync(join(data, file)).size,
-      0,
-    )
-  } catch {
-    return 0
-  }
-}

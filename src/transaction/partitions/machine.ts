@@ -413,7 +413,7 @@ export class TransactionMachine implements PartitionMachine {
         continue
       }
       // An abort may overtake the leaseholder's validation.
-      if (step !== ROW && this.state(replica).outcome(transaction) !== undefined) return false
+      if (step !== ROW && this.state(replica).outcome(transaction) === 0) return false
       assert(step === ROW, 'a chunk stays until its transaction ends')
       visit(decode(chunkEntry, found.slab.bytes.subarray(found.valueStart, found.valueEnd)).writes)
       return true

@@ -67,7 +67,7 @@ export const transactionKnobs = {
   maxHandedOverLocks: threshold(30_000, 2_000),
   /** The keys of a larger sorted prepare are searched, instead of being entered into a map. */
   minSearchedPrepareKeys: threshold(128, 1),
-  /** The longest that it waits for gateways to retake their locks before it grants others. */
+  /** The longest that a new leaseholder waits for gateways to retake their locks before it grants others. */
   lockRecallMs: threshold(200, 1),
   /** How long a silent gateway keeps the locks that others want. */
   gatewayLeaseMicros: threshold(850_000, 750_000),

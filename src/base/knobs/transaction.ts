@@ -107,6 +107,8 @@ export const transactionKnobs = {
   batchSliceReads: threshold(1024, 2),
   /** Chunks of a large commit that are replicated at once. */
   chunksInFlight: threshold(3, 1),
+  /** How often a chunk of unknown outcome is sent again before its commit starts over. */
+  maxChunkResends: threshold(3, 0),
   /** Unapplied entries that a follower read looks through before it asks the leaseholder. */
   unappliedEntries: threshold(128, 1),
   /** The size of the largest such entry. */

@@ -12,7 +12,7 @@ import { serviceEnded } from '../../cluster/index.ts'
 import { encode, i64 } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import { type Io, PeriodicTask } from '../../io/index.ts'
-import { encodeRoute, type Host, type Route } from '../../replication/index.ts'
+import { encodeRoute, type Host, leaseMicros, type Route } from '../../replication/index.ts'
 import { type Engine, type Span, visitAll } from '../../storage/index.ts'
 import type { NodeHistory } from '../feed/node-history.ts'
 import { LockOwner } from '../lock-table.ts'
@@ -402,7 +402,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
         const left = this.#isGone(gateway) || now - sinceMicros > knobs.abortChunksAfterMicros
         if (!left || this.leaseholder.pending.isCommittingLarge(transaction)) continue
         this.#once(`${transaction} in ${id}`, async () => {
-          if (await this.#isAbandoned(gateway, transaction))
+          if (await this.#isAbandoned(gateway, transaction, sinceMicros))
             await this.leaseholder.commits.resolve({ transaction, timestamp: 0, key: first })
         })
       }
@@ -464,15 +464,17 @@ export class ClusterStore extends StoreState implements TransactionStore {
   }
 
   /** A large commit takes long, so age alone does not show that its coordinator has stopped. */
-  async #isAbandoned(gateway: number, transaction: number): Promise<boolean> {
-    if (this.#isGone(gateway) || !this.host.liveness.hears(gateway)) return true
+  async #isAbandoned(gateway: number, transaction: number, sinceMicros: number): Promise<boolean> {
+    // The longer the commit has taken, the longer its gateway may pause.
+    const pauseMicros = Math.min(knobs.abortPrepareAfterMicros, (this.host.now() - sinceMicros) / 4)
+    if (this.#isGone(gateway) || !this.host.liveness.hears(gateway, Math.max(leaseMicros, pauseMicros))) return true
     return (await this.host.transport.request(gateway, serviceEnded, encode(i64, transaction), sweepMs * 4)).length > 0
   }
 
   /** Asks for the outcome where the transaction is anchored, and applies it here. */
   async #recover(prepared: Prepared, overdue: boolean): Promise<void> {
-    const { transaction, gateway, anchor, firstKey } = prepared
-    const fence = overdue && (await this.#isAbandoned(gateway, transaction))
+    const { transaction, gateway, anchor, firstKey, sinceMicros } = prepared
+    const fence = overdue && (await this.#isAbandoned(gateway, transaction, sinceMicros))
     const outcome = await this.routing.ask(outcomeOperation, anchor, { transaction, key: anchor, fence })
     if (outcome === undecided) return
     probe('prepareRecovered')

@@ -520,6 +520,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
           owner: this.ownerId,
           overlay: this.overlay,
           locks: this.rowLocks,
+          lockLeases: this.#locks?.leases,
           lockNodes: this.#locks?.nodes,
           record: this.tokenRecord,
           interrupt,

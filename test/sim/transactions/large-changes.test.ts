@@ -2,8 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { probeCounts } from '../../../src/base/index.ts'
+import { sleep } from '../../../src/io/index.ts'
 import { LsmEngine } from '../../../src/storage/lsm/lsm-engine.ts'
+import { LockLeases } from '../../../src/transaction/partitions/locks/lock-leases.ts'
 import { TransactionMachine } from '../../../src/transaction/partitions/machine.ts'
+import { chunkOperation, validateOperation } from '../../../src/transaction/partitions/routing.ts'
+import { finish, storeOf } from '../replicas/replicas.ts'
 import { accounts, column, send, sessions, spread, start } from './sessions.ts'
 
 const bulk = { explicitRowLocks: 2, maxHandedOverLocks: 4, validatedLocksPerRequest: 4, lockHandoverGrants: 15 }
@@ -99,3 +103,77 @@ test('a follower catches up from entries that the log cache has evicted', async 
   await reader.query('update account set balance = balance + 1')
   assert.deepEqual(await column(reader, 'select distinct balance from account'), [121])
 })
+
+/** Node 2 has deleted all accounts, which lie in six partitions of node 1, and will commit them in chunks. */
+async function largeDelete(t) {
+  const cluster = await start(t, accounts, bulk)
+  for (const id of [5, 10, 15, 20, 25]) await cluster.splitAt('account', id)
+  storeOf(cluster, 2).largeBytes = 40
+  const [client] = await sessions(cluster, 2)
+  await client.query('begin; delete from account')
+  return { cluster, client }
+}
+
+test('a leaseholder decodes the chunks of many prepares one at a time', async (t) => {
+  const { cluster, client } = await largeDelete(t)
+  const { machine } = storeOf(cluster, 1)
+  const readChunk = machine.readChunk.bind(machine)
+  let [active, most] = [0, 0]
+  machine.readChunk = (...read) => {
+    most = Math.max(most, ++active)
+    return sleep(storeOf(cluster, 1).io.tasks, 5).then(() => readChunk(...read).finally(() => active--))
+  }
+  await client.query('commit')
+  assert.equal(most, 1)
+})
+
+async function freeze(cluster, node) {
+  await cluster.advance('12s')
+  cluster.pause(node)
+  await cluster.advance('1500ms')
+  cluster.resume(node)
+}
+
+const isLockCheck = (operation, { checks }) => operation === validateOperation && checks.keys[0]?.mode !== undefined
+const shortFaults = {
+  'a chunk waits for slow disks': [
+    (operation) => operation === chunkOperation,
+    (cluster) => {
+      for (const node of cluster.nodes) cluster.disk(node).stall()
+      storeOf(cluster, 1).io.tasks.after(4500, () => cluster.nodes.map((node) => cluster.disk(node).resume()))
+    },
+  ],
+  'its gateway pauses': [isLockCheck, (cluster) => freeze(cluster, 2)],
+  'its lease lapses': [
+    isLockCheck,
+    async (cluster, t) => {
+      const { mock } = t.mock.method(LockLeases.prototype, 'retake', async () => {})
+      await freeze(cluster, 1)
+      await cluster.advance('1s')
+      // Without the sweep, the validation is the first to miss the locks.
+      storeOf(cluster, 2).stop()
+      mock.restore()
+    },
+  ],
+}
+
+for (const [name, [isDue, inject]] of Object.entries(shortFaults))
+  test(`a large commit does not start over when ${name}`, async (t) => {
+    const { cluster, client } = await largeDelete(t)
+    const { routing } = storeOf(cluster, 2)
+    const ask = routing.ask.bind(routing)
+    const [reached, injected] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const attempts = new Set()
+    routing.ask = (operation, key, request, ...rest) => {
+      if (operation === chunkOperation) attempts.add(request.transaction)
+      if (!isDue(operation, request)) return ask(operation, key, request, ...rest)
+      reached.resolve()
+      return injected.promise.then(() => ask(operation, key, request, ...rest))
+    }
+    const commit = send(client, 'commit')
+    await finish(cluster, reached.promise)
+    await inject(cluster, t)
+    injected.resolve()
+    assert.deepEqual([await commit.ended, attempts.size], ['ok', 1])
+    assert.deepEqual(await column(client, 'table account'), [])
+  })

@@ -21,6 +21,7 @@ import type { Overlay } from '../../buffer/overlay.ts'
 import { storageEnd } from '../../transaction.ts'
 import type { ClusterStore } from '../cluster-store.ts'
 import { encodeWrite } from '../entry.ts'
+import type { LockLeases } from '../locks/lock-leases.ts'
 import { lockCheck, validateLocks } from '../locks/validate-locks.ts'
 import { Regroup } from '../misrouted.ts'
 import { isUnknown } from '../recovery/resolution.ts'
@@ -38,6 +39,7 @@ export interface Commitment {
   readonly owner: OwnerId
   readonly overlay: Overlay
   readonly locks: LockSet
+  readonly lockLeases: LockLeases | undefined
   readonly checks: Checks
   readonly record: TokenRecord | undefined
   readonly interrupt: CommitInterrupt
@@ -64,7 +66,7 @@ const maxContentions = 1_000
 
 /** The commit timestamp. Raises serialization_failure, statement_completion_unknown, connection_failure. */
 export async function commitAcross(store: ClusterStore, commitment: Commitment): Promise<Timestamp> {
-  const { owner, overlay, locks, checks, lockNodes, record, interrupt, lastCheck } = commitment
+  const { owner, overlay, locks, lockLeases, checks, lockNodes, record, interrupt, lastCheck } = commitment
   const manyLocks = hasManyLocks(store, locks)
   let backoff: Backoff | undefined
   for (let attempt = 0, contentions = 0; ; attempt++) {
@@ -84,6 +86,7 @@ export async function commitAcross(store: ClusterStore, commitment: Commitment):
         owner,
         overlay,
         locks,
+        lockLeases,
         checks,
         lockNodes,
         record,
@@ -205,8 +208,12 @@ async function commitSeveral(
       timestamp = revoked
       await validateAll()
     }
-    if (attempt.manyLocks)
-      await validateLocks(store, attempt.locks, { owner, transaction, upTo: timestamp, wait: false })
+    if (attempt.manyLocks) {
+      const check = (): Promise<void> =>
+        validateLocks(store, attempt.locks, { owner, transaction, upTo: timestamp, wait: false })
+      // The prepares outlast a lease, so only this step repeats after its locks are retaken.
+      await (attempt.lockLeases?.whileHeld(check) ?? check())
+    }
     if (attempt.lastCheck !== undefined) await attempt.interrupt.guard(Promise.resolve(attempt.lastCheck()))
   } catch (error) {
     store.resolution.abort(transaction, written)

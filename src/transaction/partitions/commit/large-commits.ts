@@ -10,7 +10,7 @@
  *
  * Not here: applying (machine.ts), chunks' bytes (chunks.ts), transactions of one entry (commits.ts).
  */
-import { knobs, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../../base/index.ts'
+import { knobs, Mutex, maxTimestamp, probe, ROW, type Timestamp, WAIT } from '../../../base/index.ts'
 import { stampSet, WriteSetReader } from '../../../encoding/index.ts'
 import { covers, type PartitionReplica } from '../../../replication/index.ts'
 import type { Found, Span } from '../../../storage/index.ts'
@@ -31,6 +31,7 @@ export type CommitParts = Pick<Leaseholder, 'host' | 'machine' | 'leases' | 'pen
 
 export class LargeCommits {
   readonly #at: CommitParts
+  readonly #chunkReads = new Mutex()
 
   constructor(parts: CommitParts) {
     this.#at = parts
@@ -171,20 +172,27 @@ export class LargeCommits {
 
   /** Reads which keys chunks hold, but of those that nobody else writes among: appended rows. */
   async #learnKeys(replica: PartitionReplica, chunked: Chunked, tails: readonly SpanCheck[]): Promise<boolean> {
-    const { machine, host } = this.#at
     const bounds = tails.map(boundsOf)
     for (const [number, part] of chunked.parts) {
       if (part.keys !== undefined || bounds.some(({ start, end }) => part.low >= start && part.high < end)) continue
-      const hashes: number[] = []
-      const there = await machine.readChunk(replica, chunked, number, (writes) => {
+      const there = await this.#readChunk(replica, chunked, number, (writes) => {
         const read = new WriteSetReader(writes)
-        while (read.next()) hashes.push(hashOf(writes, read.keyStart, read.keyEnd))
+        const hashes = new Int32Array(read.count)
+        for (let i = 0; read.next(); i++) hashes[i] = hashOf(writes, read.keyStart, read.keyEnd)
+        part.keys = hashes.sort()
       })
       if (!there) return false
-      part.keys = new Int32Array(hashes).sort()
-      await host.io.scheduler.pace('validating a large commit', 'urgent')
     }
-    return !host.io.dead
+    return !this.#at.host.io.dead
+  }
+
+  /** The prepares of all partitions arrive together. Decoding a chunk for each in one turn would cost the node its leases. */
+  #readChunk(...read: Parameters<CommitParts['machine']['readChunk']>): Promise<boolean> {
+    const { machine, host } = this.#at
+    return this.#chunkReads.run(async () => {
+      await host.io.scheduler.pace('validating a large commit', 'urgent')
+      return machine.readChunk(...read)
+    })
   }
 
   /** Undefined: all holds. Raises serialization_failure; else what to wait for. */
@@ -242,10 +250,10 @@ export class LargeCommits {
     replica: PartitionReplica,
     owner: OwnerId,
   ): Promise<void> {
-    const { machine, host } = this.#at
+    const { host } = this.#at
     const { engine } = host
     const keys: Uint8Array[] = []
-    const there = await machine.readChunk(replica, chunked, number, (writes) => {
+    const there = await this.#readChunk(replica, chunked, number, (writes) => {
       const read = new WriteSetReader(writes)
       while (read.next()) keys.push(writes.slice(read.keyStart, read.keyEnd))
     })

@@ -5,10 +5,11 @@ import { isSegment } from '../../../storage/index.ts'
 import { addToWriteSet, type Overlay } from '../../buffer/overlay.ts'
 import { pieceBytesOf, type SortedWrites, sortedWrites } from '../../buffer/sorted-writes.ts'
 import type { ClusterStore } from '../cluster-store.ts'
+import { isUnknown } from '../recovery/resolution.ts'
 import { recordKind, type TokenRecord, tokenKey } from '../recovery/token-keys.ts'
 import type { Checks, KeyCheck, SpanCheck } from '../requests.ts'
 import { chunkOperation } from '../routing.ts'
-import { encodePointer, maxChunks } from './chunks.ts'
+import { type Chunk, encodePointer, maxChunks } from './chunks.ts'
 import { joinSets } from './early-install.ts'
 
 /** One partition's part of a commit. */
@@ -77,7 +78,7 @@ export class Shares {
       const first = share.key
       const chunk = { transaction: this.#transaction, number: share.chunks++, gateway: store.nodeId, first, ...piece }
       share.writes = encodePointer({ first, count: share.chunks })
-      const sent = store.routing.ask(chunkOperation, first, chunk)
+      const sent = sendChunk(store, chunk)
       // The error is thrown when the chunk's turn comes.
       sent.catch(() => {})
       if (inFlight.push(sent) >= knobs.chunksInFlight) await inFlight.shift()
@@ -111,6 +112,17 @@ export class Shares {
     for (const check of keys) this.#of(check.key).keys.push(check)
     for (const group of this.#store.groupSpans(spans)) for (const span of group) this.#of(span.start).spans.push(span)
     for (const group of this.#store.groupSpans(tails)) for (const tail of group) this.#of(tail.start).tails.push(tail)
+  }
+}
+
+/** A replica stores a chunk only once. So one that a slow disk has delayed is sent again, instead of the whole write set. */
+async function sendChunk({ routing }: ClusterStore, chunk: Chunk): Promise<unknown> {
+  for (let resends = 0; ; resends++) {
+    try {
+      return await routing.ask(chunkOperation, chunk.first, chunk)
+    } catch (error) {
+      if (!isUnknown(error) || resends === knobs.maxChunkResends) throw error
+    }
   }
 }
 

@@ -31,13 +31,7 @@ import type {
   TransactionOptions,
 } from '../client/client.ts'
 import type { BackupOptions, BackupResult } from '../client/index.ts'
-import { Collection } from '../client/models/collection.ts'
-import type { CollectionOptions } from '../client/models/collection-types.ts'
-import { GeoCollection } from '../client/models/geo-collection.ts'
-import { Graph } from '../client/models/graph.ts'
-import { KeyValue, type KeyValueOptions } from '../client/models/key-value.ts'
-import { TimeSeries } from '../client/models/time-series.ts'
-import type { Columns, TimeSeriesOptions } from '../client/models/time-series-types.ts'
+import { ModelHandles } from '../client/models/model-handles.ts'
 import type { Outside, Pump } from './pump.ts'
 
 /** Statement text in errors; characters. */
@@ -48,13 +42,14 @@ function shorten(text: string): string {
   return JSON.stringify(line.length > shownText ? `${line.slice(0, shownText)}…` : line)
 }
 
-class TrackedQueryable<Q extends Queryable> implements Queryable {
+class TrackedQueryable<Q extends Queryable> extends ModelHandles implements Queryable {
   protected readonly inner: Q
   protected readonly pump: Pump
   /** 'on node 1' */
   protected readonly where: string
 
   constructor(inner: Q, pump: Pump, where: string) {
+    super()
     this.inner = inner
     this.pump = pump
     this.where = where
@@ -88,29 +83,6 @@ class TrackedQueryable<Q extends Queryable> implements Queryable {
     return this.track(`bulk insert into ${table}`, (outside) =>
       this.inner.bulkInsert(table, fromOutside(rows, outside), options),
     )
-  }
-
-  collection<T extends object, Bson extends boolean>(name: string, options?: CollectionOptions): Collection<T, Bson> {
-    return new Collection(this, name, options)
-  }
-
-  geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P> {
-    return new GeoCollection(this, name)
-  }
-
-  kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
-    return new KeyValue(this, namespace, options)
-  }
-
-  graph(name: string): Graph {
-    return new Graph(this, name)
-  }
-
-  timeSeries<const C extends Columns, T extends string = 'time'>(
-    name: string,
-    options: TimeSeriesOptions<C, T>,
-  ): TimeSeries<C, T> {
-    return new TimeSeries(this, name, options)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

@@ -29,8 +29,9 @@ const copyBytes = 64 * 1024
 
 const nothing = new Uint8Array(0)
 
-const plainNumbers = new Set([20, 21, 23, 26, 700, 701])
-const plainStrings = new Set([25, 1043, 19, 705])
+/** The boolean, number and string types whose values are JavaScript's own. */
+const sharedTypes = new Set([16, 20, 21, 23, 26, 700, 701, 25, 1043, 19, 705])
+const asItIs = (value: Value): unknown => value
 
 function fieldInfo(field: Field): FieldInfo {
   return {
@@ -85,8 +86,7 @@ class RowCollector implements RowSink {
 function reader(type: Type, session: SqlSession): (value: Value) => unknown {
   let base = type
   while (base.kind === 'd') base = session.types.types.type(base.base)
-  if (plainNumbers.has(base.oid) || base.oid === 16) return (value) => value
-  if (plainStrings.has(base.oid)) return (value) => value
+  if (sharedTypes.has(base.oid)) return asItIs
   if (base.oid === 17) return (value: Uint8Array) => Buffer.from(value)
   const parse = parserOf(base.oid)
   return (value) => parse(type.format(value, session.types))
@@ -157,25 +157,31 @@ export class EmbeddedChannel implements Channel {
     if (reason !== undefined) throw reason
   }
 
-  /** Runs a portal to its end, or to its row limit. */
-  async #run(portal: Portal, sink: RowSink, maxRows: number): Promise<Step> {
+  #step(portal: Portal, sink: RowSink, maxRows: number): Step {
     this.#requireLive()
-    for (;;) {
-      this.#session.task.resume()
-      const step = portal.run(sink, maxRows)
-      this.#session.task.suspend()
+    this.#session.task.resume()
+    const step = portal.run(sink, maxRows)
+    this.#session.task.suspend()
+    return step
+  }
+
+  /** Runs a portal to its end, or to its row limit. */
+  async #run(portal: Portal, sink: RowSink, maxRows: number, first = this.#step(portal, sink, maxRows)): Promise<Step> {
+    for (let step = first; ; step = this.#step(portal, sink, maxRows)) {
       if (step === END || step === ROW) return step
       await this.#settle(step, () => portal.ready())
     }
   }
 
-  async #sync(): Promise<void> {
+  #syncStep(): Step {
     this.#requireLive()
-    for (;;) {
-      const step = this.#session.sync()
-      if (step === END) return this.#session.task.finish()
-      await this.#settle(step, () => this.#session.ready())
-    }
+    const step = this.#session.sync()
+    if (step === END) this.#session.task.finish()
+    return step
+  }
+
+  async #sync(first = this.#syncStep()): Promise<void> {
+    for (let step = first; step !== END; step = this.#syncStep()) await this.#settle(step, () => this.#session.ready())
   }
 
   /**
@@ -191,7 +197,8 @@ export class EmbeddedChannel implements Channel {
         this.#session.task.resume()
         this.#session.syncFollows = repeats
         const result = await body()
-        await this.#sync()
+        const step = this.#syncStep()
+        if (step !== END) await this.#sync(step)
         // A transaction's statements skip admission, and awaiting them runs only microtasks.
         if (this.status !== 'I' && this.#io.scheduler.isOverloaded) await this.#io.tasks.yield()
         return result
@@ -272,25 +279,22 @@ export class EmbeddedChannel implements Channel {
   }
 
   query(text: string, values: readonly unknown[], arrays: boolean): Promise<StatementResult> {
-    const run = async () => {
-      if (this.#waitsToBind(text)) await this.#parsed(text)
-      const portal = this.#bind(text, values)
-      try {
-        return await this.#collect(portal, arrays)
-      } finally {
-        portal.close()
-      }
-    }
-    return this.#guarded(run, true)
+    const run = (): Promise<StatementResult> => this.#collect(this.#bind(text, values), arrays)
+    return this.#guarded(() => (this.#waitsToBind(text) ? this.#parsed(text).then(run) : run()), true)
   }
 
+  /** Runs and closes a portal. */
   async #collect(portal: Portal, arrays: boolean): Promise<StatementResult> {
-    if (portal.copy?.direction === 'in') {
-      portal.copyFail('use copyIn for COPY FROM STDIN')
+    try {
+      if (portal.copy?.direction === 'in') portal.copyFail('use copyIn for COPY FROM STDIN')
+      const collector = this.#collector(portal, arrays)
+      const step = this.#step(portal, collector, 0)
+      if (step !== END) await this.#run(portal, collector, 0, step)
+      const { rows, fields } = collector
+      return { rows, fields, tag: portal.tag, returnsRows: portal.fields !== undefined }
+    } finally {
+      portal.close()
     }
-    const collector = this.#collector(portal, arrays)
-    await this.#run(portal, collector, 0)
-    return { rows: collector.rows, fields: collector.fields, tag: portal.tag, returnsRows: portal.fields !== undefined }
   }
 
   script(text: string): Promise<StatementResult[]> {
@@ -299,12 +303,8 @@ export class EmbeddedChannel implements Channel {
       const script = this.#session.script(text)
       const results: StatementResult[] = []
       for (let portal = script.next(); portal !== undefined; portal = script.next()) {
-        try {
-          results.push(await this.#collect(portal, false))
-          if (this.#session.task.isSpent()) await this.#settle(YIELD, () => portal!.ready())
-        } finally {
-          portal.close()
-        }
+        results.push(await this.#collect(portal, false))
+        if (this.#session.task.isSpent()) await this.#settle(YIELD, () => this.#session.ready())
       }
       return results
     })

@@ -11,6 +11,7 @@ import { appliedSetting } from './session-settings.ts'
 import { controlsSession, rollsBack } from './statement-traits.ts'
 
 const setting = 'lattice.consistency'
+const namesSetting = /lattice\.consistency/i
 const levels: readonly Consistency[] = ['one', 'two', 'quorum', 'local_quorum', 'all']
 
 interface Override {
@@ -47,7 +48,7 @@ export function useConsistency(
   wanted: Consistency | undefined,
 ): Promise<void> | undefined {
   if (channel.status === 'I') explicitBlocks.delete(channel)
-  if (controlsSession.test(text) && text.toLowerCase().includes(setting)) explicitBlocks.add(channel)
+  if (namesSetting.test(text) && controlsSession.test(text)) explicitBlocks.add(channel)
   if (wanted === undefined && !overrides.has(channel)) return undefined
   // A failed block can only roll back. That undoes the override, because SAVEPOINT never runs under one.
   const undone = channel.status !== 'T' || rollsBack.test(text)

@@ -10,7 +10,14 @@ import type { Channel } from '../connection/channel.ts'
 import type { Pool } from '../connection/pool.ts'
 import { forgetConsistency, useConsistency } from './consistency.ts'
 import { SessionSettings } from './session-settings.ts'
-import { abandonsBlock, createsSessionObject, endsBlock, ordersLaterCalls, resetsSettings } from './statement-traits.ts'
+import {
+  abandonsBlock,
+  createsSessionObject,
+  endsBlock,
+  isPlain,
+  ordersLaterCalls,
+  resetsSettings,
+} from './statement-traits.ts'
 import type { Lease } from './statements.ts'
 import { Turns } from './turns.ts'
 
@@ -32,7 +39,8 @@ export class LogicalSession {
 
   /** A session for one call. */
   async lend(text: string, values: readonly unknown[]): Promise<Lease> {
-    const ordered = ordersLaterCalls.test(text)
+    const plain = isPlain(text)
+    const ordered = !plain && ordersLaterCalls.test(text)
     if (ordered || this.#block !== undefined || this.#turns.taken) {
       await this.#turns.take()
       if (this.#block?.broken && abandonsBlock.test(text)) this.dropBlock()
@@ -46,7 +54,7 @@ export class LogicalSession {
       if (ordered) this.#turns.pass()
       throw error
     }
-    this.observe(channel, text, values)
+    if (!plain) this.observe(channel, text, values)
     const release = () => this.#afterCall(channel, text)
     return { channel, release: ordered ? () => release().finally(() => this.#turns.pass()) : release }
   }
@@ -71,7 +79,11 @@ export class LogicalSession {
     return { channel, release }
   }
 
-  async #afterCall(channel: Channel, text: string): Promise<void> {
+  #afterCall(channel: Channel, text: string): Promise<void> {
+    return channel.status === 'I' ? this.checkIn(channel) : this.#afterBegin(channel, text)
+  }
+
+  async #afterBegin(channel: Channel, text: string): Promise<void> {
     // A failed 'BEGIN; …; COMMIT' script has no caller who would roll it back.
     if (channel.status === 'E' && endsBlock.test(text)) await channel.script('ROLLBACK').catch(() => {})
     if (channel.status === 'I' || channel.broken) return this.checkIn(channel)

@@ -1,10 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { outlineOf } from './statement-outline.ts'
-import { changesSettings, customSettingNames, endsBlock, ordersLaterCalls, type Trait } from './statement-traits.ts'
+import {
+  changesSettings,
+  createsSessionObject,
+  customSettingNames,
+  endsBlock,
+  isPlain,
+  ordersLaterCalls,
+  type Trait,
+} from './statement-traits.ts'
 
 function check(trait: Trait, matching: readonly string[], other: readonly string[]): void {
-  for (const text of matching) assert.ok(trait.test(text), text)
+  for (const text of matching) assert.ok(trait.test(text) && !isPlain(text), text)
   for (const text of other) assert.ok(!trait.test(text), text)
 }
 
@@ -19,6 +27,11 @@ test('ordinary statements and transaction-local settings cost no read-back', () 
     'app.b',
     'app.c',
   ])
+})
+
+test('a query is plain unless it takes a session lock or changes a setting', () => {
+  check(createsSessionObject, ['SELECT PG_TRY_ADVISORY_LOCK(1)', 'select 1; prepare p as select'], ['select 1'])
+  assert.ok(isPlain(' UPDATE t SET a = $1'))
 })
 
 test('only single statements hold later calls back', () => {

@@ -21,6 +21,14 @@ const anywhere = (statement: string, call?: string): Trait =>
 const begin = String.raw`begin|start\s+transaction`
 const rollback = String.raw`(?:rollback|abort)(?!\s+(?:work\s+|transaction\s+)?to\b)`
 
+const dataStatement = /^\s*(?:select|insert|update|delete|with)\b/i
+const sessionMarks = /;|set_config|advisory_lock/i
+
+/** Whether the text is one statement with none of the traits below. It is much cheaper than testing each. */
+export function isPlain(text: string): boolean {
+  return dataStatement.test(text) && !sessionMarks.test(text)
+}
+
 /** A single statement that later calls must wait for, because it decides where or how they run. It never blocks. */
 export const ordersLaterCalls = only(`${begin}|set|reset|discard`)
 

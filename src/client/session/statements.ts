@@ -17,13 +17,7 @@ import type {
   QueryResult,
 } from '../client.ts'
 import type { Channel, ChannelCursor, StatementResult } from '../connection/channel.ts'
-import { Collection } from '../models/collection.ts'
-import type { CollectionOptions } from '../models/collection-types.ts'
-import { GeoCollection } from '../models/geo-collection.ts'
-import { Graph } from '../models/graph.ts'
-import { KeyValue, type KeyValueOptions } from '../models/key-value.ts'
-import { TimeSeries } from '../models/time-series.ts'
-import type { Columns, TimeSeriesOptions } from '../models/time-series-types.ts'
+import { ModelHandles } from '../models/model-handles.ts'
 import { warnOfOptions } from '../options.ts'
 import { commandOf, rowCountOf } from '../values/rows.ts'
 import { renderTemplate } from '../values/sql-template.ts'
@@ -74,12 +68,13 @@ export interface Lease {
   release(): Promise<void> | void
 }
 
-export abstract class Statements implements Queryable {
+export abstract class Statements extends ModelHandles implements Queryable {
   protected readonly reportsUnknownOutcome: boolean
   protected readonly selfDeadlocks: SelfDeadlocks | undefined
 
   /** @param reportsUnknownOutcome whether a lost connection that may have committed is statement_completion_unknown */
   constructor(reportsUnknownOutcome: boolean, selfDeadlocks: SelfDeadlocks | undefined) {
+    super()
     this.selfDeadlocks = selfDeadlocks
     this.reportsUnknownOutcome = reportsUnknownOutcome
   }
@@ -117,10 +112,8 @@ export abstract class Statements implements Queryable {
       const { channel } = (lease = await this.lend(text, values))
       const changing = useConsistency(channel, text, consistency)
       if (changing !== undefined) await changing
-      return await this.#watched(
-        channel,
-        withSignal(channel, signal, () => this.sending(channel, text, () => body(channel))),
-      )
+      const send = (): Promise<T> => this.sending(channel, text, () => body(channel))
+      return await this.#watched(channel, signal === undefined ? send() : withSignal(channel, signal, send))
     } catch (error) {
       // bulkInsert has no text, and may have consumed a row.
       const isRepeatable = this.reportsUnknownOutcome && lease?.channel.wasRefused && text !== ''
@@ -141,9 +134,8 @@ export abstract class Statements implements Queryable {
     options: QueryOptions = {},
   ): Promise<QueryResult<Row>> {
     warnOfOptions(options, queryOptions, 'query')
-    return this.#with(text, values, options, async (channel) =>
-      resultOf(await channel.query(text, values, options.arrays === true)),
-    )
+    const arrays = options.arrays === true
+    return resultOf(await this.#with(text, values, options, (channel) => channel.query(text, values, arrays)))
   }
 
   async sql<Row = AnyRow>(strings: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]> {
@@ -218,29 +210,6 @@ export abstract class Statements implements Queryable {
   ): Promise<number> {
     warnOfOptions(options, ['columns', 'progress', 'consistency', 'signal'], 'bulkInsert')
     return this.#with('', [], options, (channel) => copyRows(channel, namesOf(table), rows, options))
-  }
-
-  collection(name: string, options?: CollectionOptions): Collection<any, any> {
-    return new Collection(this, name, options)
-  }
-
-  geo<P extends object = Record<string, unknown>>(name: string): GeoCollection<P> {
-    return new GeoCollection(this, name)
-  }
-
-  kv<V = unknown>(namespace: string, options?: KeyValueOptions): KeyValue<V> {
-    return new KeyValue(this, namespace, options)
-  }
-
-  graph(name: string): Graph {
-    return new Graph(this, name)
-  }
-
-  timeSeries<const C extends Columns, T extends string = 'time'>(
-    name: string,
-    options: TimeSeriesOptions<C, T>,
-  ): TimeSeries<C, T> {
-    return new TimeSeries(this, name, options)
   }
 
   copyIn(text: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<number> {

@@ -39,7 +39,7 @@ export class LocalWrites extends WriteBuffer<LocalWrite> {
 
   override clear(): void {
     super.clear()
-    this.#codec.serializers.length = 0
+    if (this.#codec.serializers.length > 0) this.#codec.serializers.length = 0
     if (this.merging.size > 0) this.merging.clear()
   }
 }

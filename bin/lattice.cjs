@@ -46,7 +46,8 @@ if (isNode && (args[0] === 'start' || args[0] === 'demo')) {
   // glibc would raise its thresholds up to 32 MiB, and keep freed buffers in eight arenas for each core.
   if (!process.env.MALLOC_MMAP_THRESHOLD_) process.env.MALLOC_MMAP_THRESHOLD_ = '1048576'
   if (!process.env.MALLOC_TRIM_THRESHOLD_) process.env.MALLOC_TRIM_THRESHOLD_ = '4194304'
-  if (!process.env.MALLOC_ARENA_MAX) process.env.MALLOC_ARENA_MAX = String(availableParallelism())
+  process.env.LATTICE_DEFAULT_ARENAS = String(availableParallelism())
+  if (!process.env.MALLOC_ARENA_MAX) process.env.MALLOC_ARENA_MAX = process.env.LATTICE_DEFAULT_ARENAS
   // execve keeps the process id. Windows lacks it, and it would close an IPC channel to the parent.
   if (process.execve && process.platform !== 'win32' && !process.channel) {
     process.execve(process.execPath, [process.execPath, ...command], process.env)

@@ -3,11 +3,20 @@
 /** Below this budget, the defaults' garbage and free lists take too large a part. */
 export const smallBudgetBytes = 2 * 1024 ** 3
 
-/** A fixed threshold gives each large buffer a mapping of its own, which returns to the system when it is freed. */
-const allocator = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1048576', MALLOC_ARENA_MAX: '2' }
-
-/** The launchers' threshold. Another one is the user's. */
-const launchedThreshold = '1048576'
+/**
+ * Replaces the launchers' defaults, and keeps the user's values. The low threshold gives each large buffer a mapping of its own,
+ * which returns to the system when it is freed.
+ */
+function withSmallAllocator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const small = { ...env }
+  for (const [name, launched, value] of [
+    ['MALLOC_MMAP_THRESHOLD_', '1048576', '131072'],
+    ['MALLOC_TRIM_THRESHOLD_', '4194304', '1048576'],
+    ['MALLOC_ARENA_MAX', env.LATTICE_DEFAULT_ARENAS, '2'],
+  ] as const)
+    if ((env[name] ?? launched) === launched) small[name] = value
+  return small
+}
 
 /**
  * Returns only if the process has its flags already, or cannot restart.
@@ -19,9 +28,5 @@ export function restartWithFlags(missing: readonly string[], smallBytes: number 
   const added = young && !execArgv.includes(young) ? [...missing, young] : missing
   // execve would close an IPC channel to the parent.
   if (added.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc')) return
-  process.execve?.(
-    execPath,
-    [execPath, ...execArgv, ...added, ...argv.slice(1)],
-    young && (env.MALLOC_MMAP_THRESHOLD_ ?? launchedThreshold) === launchedThreshold ? { ...env, ...allocator } : env,
-  )
+  process.execve?.(execPath, [execPath, ...execArgv, ...added, ...argv.slice(1)], young ? withSmallAllocator(env) : env)
 }

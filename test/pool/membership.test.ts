@@ -5,6 +5,7 @@ import { open } from '../../src/client/index.ts'
 import { channelGossip } from '../../src/cluster/index.ts'
 import { sealEntry } from '../../src/cluster/info.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { finish } from '../sim/replicas/replicas.ts'
 import { eventually } from './scenario.ts'
 
 test('40 nodes join through one seed, each creates tables and unique ids, and idle nodes monitor few others', async () => {
@@ -73,6 +74,7 @@ test('the reserve of a removed node goes to the controller', async () => {
     20,
     async () => (await cluster.connect(2).sql`select from lattice_nodes where identifiers > 4e9`).length === 1,
   )
+  assert.equal(await finish(cluster, cluster.opened(3).opened.supply.reclaim(1)), 0)
 })
 
 test('a node at a new address is a proposal until the catalog’s voters accept it', async () => {

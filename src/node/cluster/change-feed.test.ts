@@ -120,3 +120,15 @@ test('a protection keeps history across a restart until it is released or lapses
   assert.equal(await store.feed.oldestNeeded(), Number.POSITIVE_INFINITY)
   await close()
 })
+
+test('a subscriber gets each commit once, also after the buffer of recent writes has evicted it', async () => {
+  const { store, close } = await openStore({ io, directory: undefined })
+  store.history.recent.maxBytes = 1024
+  const subscription = store.feed.subscribe({ spans, after: await store.feed.now() })
+  await subscription.next(1)
+  for (let i = 0; i < 50; i++) await write(store, { [`k${i}`]: 'x'.repeat(100) })
+  assert.equal((await subscription.next(0)).changes.length, 50)
+  await write(store, { key: 'last' })
+  assert.equal((await subscription.next(0)).changes.length, 1)
+  await close()
+})

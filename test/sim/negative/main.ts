@@ -4,7 +4,7 @@
  *   npm run sim:negative                     all; exits with 1 when one is not found within its budget
  *   npm run sim:negative -- stale-lease …    some
  *   npm run sim:negative -- --list
- *   npm run sim:negative -- --only tests     those that a test file guards; `simulations` selects the others
+ *   npm run sim:negative -- --only tests     the directed tests; `simulations` selects the searches of seeds
  *   npm run sim:negative -- --changed        those whose source or test file differs from the commit $BASE, by default HEAD
  *   npm run sim:negative -- --workers 1
  *   npm run sim:negative -- --record NAMES   notes how their tests fail; without names, of all that have no expected failure
@@ -115,7 +115,7 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
   try {
     for (const seed of seedsOf(plant)) {
       if (planted.cpuSeconds >= (plant.budget ?? defaultBudget)) break
-      const { violations: sick, stoppedAtMs } = await planted.run({ wishing: plant.name, seed: String(seed) })
+      const { violations: sick, stoppedAtMs } = await planted.run({ wishing: plant.name, seed })
       const hit = sick.find((violation) => guarded(plant, violation) && failsAsExpected(plant, violation))
       for (const { kind, failure } of sick) seen.add(failure?.slice(0, 200) ?? kind)
       if (hit === undefined) continue
@@ -123,7 +123,10 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
       if (usual.length === 0 && options.record && hit.failure)
         recordExpectation(plant.name, expectationOf(hit.failure)!)
       if (usual.length === 0)
-        return verdict(true, `found by ${hit.kind}, seed ${seed}: ${hit.message.split('\n')[0].slice(0, 110)}`)
+        return verdict(
+          true,
+          `found by ${hit.kind}, ${plant.test ? 'scale' : 'seed'} ${seed}: ${hit.message.split('\n')[0].slice(0, 110)}`,
+        )
       unsound.push(`seed ${seed} of ${plant.name}: ${describe(usual, 1).slice(0, 300)}`)
     }
     return verdict(false, `NOT FOUND; seeds have shown ${[...seen].join(', ') || 'nothing'}`)
@@ -140,17 +143,17 @@ function failsAsExpected({ name }: Plant, { failure }: Finding): boolean {
 }
 
 /** Runs the seed without the bug, somewhat beyond the time at which the bug was found. */
-function control(plant: Plant, seed: number, foundAtMs: number | undefined, sound: Subject): Promise<Outcome> {
-  const { wishes, quorum, feed, simulation, script, test, seconds } = plant
-  const inputs = JSON.stringify([wishes, quorum, feed, simulation, script, test, seconds, seed])
+function control(plant: Plant, seed: string, foundAtMs: number | undefined, sound: Subject): Promise<Outcome> {
+  const { wishes, quorum, feed, simulation, test, seconds } = plant
+  const inputs = JSON.stringify([wishes, quorum, feed, simulation, test, seconds, seed])
   const untilMs = foundAtMs && foundAtMs + 2000
-  const outcome = controls.get(inputs) ?? sound.run({ wishing: plant.name, seed: String(seed), untilMs })
+  const outcome = controls.get(inputs) ?? sound.run({ wishing: plant.name, seed, untilMs })
   if (untilMs === undefined) controls.set(inputs, outcome)
   return outcome
 }
 
-function* seedsOf({ script, test }: Plant): Iterable<number> {
-  // Scripts and test files are the same for every seed.
-  if (script !== undefined || test !== undefined) return yield 1
-  for (let seed = 1; ; seed++) yield seed
+function* seedsOf({ test }: Plant): Iterable<string> {
+  // A test has its scales for seeds. Few bugs need the larger one.
+  if (test !== undefined) return yield* ['ci', 'release']
+  for (let seed = 1; ; seed++) yield String(seed)
 }

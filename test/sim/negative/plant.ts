@@ -37,8 +37,6 @@ export interface Plant {
   readonly feed?: boolean
   /** Runs this simulation instead of the swarm. */
   readonly simulation?: SimulationName
-  /** Plays a golden script of src/replication/raft instead of the seeds: what random runs do not come upon. */
-  readonly script?: string
   /** Runs this test file instead of the seeds. `guards` selects its tests by name, and one must fail as expected-failures.ts says. */
   readonly test?: string
   /** What those say who guard what it breaks: it is found when this matches `kind: message` of a violation. */

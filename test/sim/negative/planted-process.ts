@@ -3,7 +3,6 @@
  *
  *   node test/sim/negative/planted-process.ts <plant or ''>        parent ── Order ──►  ◄── Outcome ──
  */
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run as runTests } from 'node:test'
 import type { Violation } from '../history.ts'
@@ -14,6 +13,7 @@ import { plants } from './plants/index.ts'
 export interface Order {
   /** The plant whose wishes are drawn by. */
   readonly wishing: string
+  /** For a directed test, its TEST_SCALE. */
   readonly seed: string
   /** The simulated time at which a run of the swarm ends. */
   readonly untilMs?: number
@@ -32,7 +32,6 @@ export interface Outcome {
 
 const bug = plants.find(({ name }) => name === process.argv[2])
 if (bug !== undefined) plant(bug)
-const scripts = join(import.meta.dirname, '../../../src/replication/raft/golden')
 
 /** Of this process up to now: other than the clock, it says the same on a machine that is busy with something else. */
 function cpuSeconds(): number {
@@ -42,9 +41,8 @@ function cpuSeconds(): number {
 
 /** Imports the engine late: the bug must be in place first, and a test file loads its own copy. */
 async function run({ wishing, seed, untilMs }: Order): Promise<Outcome> {
-  const { wishes, seconds = 30, script, quorum, feed, simulation, test } = plants.find(({ name }) => name === wishing)!
-  if (test !== undefined) return { violations: await failedTests(test) }
-  if (script !== undefined) return { violations: await playAll(script) }
+  const { wishes, seconds = 30, quorum, feed, simulation, test } = plants.find(({ name }) => name === wishing)!
+  if (test !== undefined) return { violations: await failedTests(test, seed) }
   if (simulation !== undefined) {
     const { simulations } = await import('../simulations.ts')
     return { violations: (await simulations[simulation]({ seed, seconds, wishes: { knobs: {} } })).violations }
@@ -74,8 +72,9 @@ async function run({ wishing, seed, untilMs }: Order): Promise<Outcome> {
 }
 
 /** Runs the tests that guard the bug. The control run covers the guards of all the file's plants at once. */
-async function failedTests(file: string): Promise<readonly Finding[]> {
+async function failedTests(file: string, scale: string): Promise<readonly Finding[]> {
   process.env.PLANT = bug?.name ?? ''
+  process.env.TEST_SCALE = scale
   const events = runTests({
     files: [join(import.meta.dirname, '../../..', file)],
     execArgv: ['--import', import.meta.resolve('./planted-import.ts')],
@@ -90,16 +89,6 @@ async function failedTests(file: string): Promise<readonly Finding[]> {
       failed.push({ kind: 'test', message: data.name, operations: [], failure })
     }
   return failed
-}
-
-async function playAll(script: string): Promise<readonly Violation[]> {
-  const { play } = await import('../../../src/replication/raft/script.harness.ts')
-  try {
-    play(readFileSync(join(scripts, `${script}.golden`), 'utf8'))
-    return []
-  } catch (error) {
-    return [{ kind: `script ${script}`, message: String(error), operations: [] }]
-  }
 }
 
 let counted = 0

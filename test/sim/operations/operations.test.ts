@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { simCluster } from '../../../src/testing/index.ts'
 import { runLiveSeed } from '../live/run.ts'
 import { recover, runQuorumLossSeed } from './quorum-loss.ts'
-import { runScenario } from './scenario.ts'
+import { outcomeOf, runScenario } from './scenario.ts'
 import { runVersionGateSeed } from './version-gate.ts'
 
 const runs = { 'quorum-loss': runQuorumLossSeed, 'version-gate': runVersionGateSeed, live: runLiveSeed }
@@ -31,6 +31,23 @@ test("the rows of a recovered cluster do not override a stream peer's later writ
       await peer.connect(1).query('select lattice_stream_check()')
       assert.deepEqual((await peer.connect(1).query('table stock')).rows, [{ sku: 'tea', n: 2 }])
     }
+  })
+  assert.deepEqual(violations, [])
+})
+
+test('a recovered cluster stops the nodes that it has replaced, and they stay fenced when alone', async () => {
+  const { violations } = await runScenario({ seed: '1' }, async (scenario) => {
+    const { cluster, expect } = scenario
+    await cluster.boot()
+    await cluster.advance('7s')
+    await cluster.crash(1)
+    await recover(scenario, [1])
+    await cluster.restart(1)
+    await cluster.advance('20s')
+    expect(String(cluster.alive) === '1', 'unfenced-running', `nodes ${cluster.alive} are up`)
+    for (const node of cluster.alive) await cluster.crash(node)
+    const outcome = await outcomeOf(cluster.restart(3))
+    expect(/this node is fenced/.test(outcome), 'unfenced-restart', outcome)
   })
   assert.deepEqual(violations, [])
 })

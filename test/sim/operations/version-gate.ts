@@ -53,6 +53,15 @@ async function play(scenario: Scenario): Promise<void> {
   await cluster.advance('10s')
   expect(!nodes.some(isRaised), 'gate-versions', 'a directory refuses the previous release before finalizing')
 
+  for (const node of nodes) {
+    const { version } = cluster.opened(node).opened
+    const activate = version.activate.bind(version)
+    version.activate = (membership, target) => {
+      const isSafe = target < formats.cluster.current || nodes.every(isRaised)
+      expect(isSafe, 'gate-unprepared', `node ${node} activates before every directory is raised`)
+      return activate(membership, target)
+    }
+  }
   const victim = random.pick(nodes)
   const finalizing = outcomeOf(cluster.connect(1).query(finalize))
   await cluster.advance(`${random.below(12_000)}us`)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
+import { RangeSync } from '../../../src/replication/quorum/range-sync.ts'
 import { simCluster } from '../../../src/testing/index.ts'
 import { rowsOf } from './rows.ts'
 
@@ -228,4 +229,56 @@ test('joins and subqueries look up their rows in batches, at the leaseholder and
       assert.ok(cluster.now - before < 300, `${cluster.now - before} ms on node ${node}: ${text}`)
     }
   }
+})
+
+test('a tombstone outlasts later writes while a replica lacks it', async () => {
+  await using run = await started()
+  const { cluster, on } = run
+  await cluster.crash(3)
+  await on(1)('delete from t')
+  await cluster.advance('5s')
+  await on(1)('insert into t select generate_series(21, 1000)')
+  await cluster.advance('30s')
+  assert.deepEqual(await on(1)('select tombstones from lattice_tombstones'), ['20'])
+})
+
+test("a scan drops a stale replica's rows for the tombstones of the others", async (t) => {
+  await using run = await started()
+  const { cluster, on, until } = run
+  t.mock.method(RangeSync.prototype, 'run', () => new Promise(() => {}))
+  await cluster.crash(3)
+  await until(1, 'select count(*) from lattice_ring where up', '2')
+  await on(1)('delete from t where id > 5')
+  await on(1)('select lattice_drop_hints()')
+  await cluster.restart(3)
+  await until(3, 'select count(*) from lattice_ring where up', '3')
+  assert.deepEqual(await on(3, 'one')('select count(*) from t'), ['20'])
+  assert.deepEqual(await on(3)('select count(*) from t'), ['5'])
+})
+
+const single = `create table single (id int primary key, v int) with (replication = quorum, replicas = 1)`
+const sumByKeys = `select sum(v) from single where id in (${Array.from({ length: 30 }, (_, i) => i)})`
+
+test('a new replica serves only once it has the rows', async () => {
+  await using run = await started()
+  const { cluster, on } = run
+  await on(1)(single)
+  await on(1)('insert into single select generate_series(0, 29), 1')
+  await on(1)('alter table single set (replicas = 3)')
+  for (let step = 0; step < 100; step++) {
+    await cluster.advance('50ms')
+    assert.deepEqual(await on(2, 'one')(sumByKeys), ['30'])
+  }
+})
+
+test('a lookup follows its row to a new node', async () => {
+  await using run = await started()
+  const { cluster, on, until } = run
+  await on(1)(single)
+  await on(1)('insert into single select generate_series(0, 29), 1')
+  assert.deepEqual(await on(2)(sumByKeys), ['30'])
+  await cluster.add()
+  await until(4, 'select count(*) from lattice_ring where ranges > 0 and next_ranges is null', '8')
+  await on(4)('insert into single select generate_series(0, 29), 2')
+  assert.deepEqual(await on(2)(sumByKeys), ['60'])
 })

@@ -255,3 +255,36 @@ test(
     await world.expect(a, all, ['jam 3', 'tea 3'])
   }),
 )
+
+test(
+  'a message after a lost one waits for it',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab')
+    await a.rows("insert into stock values ('first', 1)")
+    await world.expect(b, 'select count(*) from stock', ['1'])
+    world.broker.loss = 1
+    await a.rows("insert into stock values ('lost', 1)")
+    await world.sleep(200)
+    world.broker.loss = 0
+    await a.rows("insert into stock values ('next', 1)")
+    await world.expect(b, "select count(*) from stock where sku = 'next'", ['1'])
+    assert.deepEqual(await b.rows('select sku from stock order by 1'), ['first', 'lost', 'next'])
+  }),
+)
+
+test(
+  'a message that arrives twice is applied once',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab')
+    await b.rows(`create table applied (sku text);
+      create function note() returns trigger language plpgsql as 'begin insert into applied values (new.sku); return new; end';
+      create trigger note after insert or update on stock for each row execute function note();
+      alter table stock enable replica trigger note`)
+    world.broker.duplicate = 1
+    for (let sku = 0; sku < 5; sku++) {
+      await a.rows(`insert into stock values (${sku}, 1)`)
+      await world.sleep(1000)
+    }
+    assert.deepEqual(await b.rows('select count(*) from applied'), ['5'])
+  }),
+)

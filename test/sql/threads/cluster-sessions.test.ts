@@ -133,6 +133,19 @@ test('a worker sees a commit that its node has not applied', async (t) => {
   for (let i = 0; i < 2; i++) assert.equal(await total(), 900)
 })
 
+test("a worker's REPEATABLE READ transaction keeps one snapshot at the ordering thread", async (t) => {
+  const [a, b] = [await connect(t), await connectToLeader(t)]
+  const table = await accounts(a)
+  const { signals } = pool.sessions
+  signals.showQuietSnapshot(undefined)
+  t.mock.method(signals, 'showQuietSnapshot', () => {})
+  await a.value('begin isolation level repeatable read')
+  for (const id of [1, 2, 3]) {
+    assert.equal(await a.value(`select balance from ${table} where id = ${id}`), 100)
+    await b.value(`update ${table} set balance = 0 where id = ${id + 1}`)
+  }
+})
+
 test('an optimistic write runs again if its row has changed', async (t) => {
   const [a, b] = [await connect(t), await connectToLeader(t)]
   const table = await accounts(a)

@@ -8,6 +8,7 @@ import { bulkPlants } from './bulk.ts'
 import { catalogPlants } from './catalog.ts'
 import { ddlLockPlants } from './ddl-locks.ts'
 import { definitionPlants } from './definitions.ts'
+import { directedTests } from './directed-tests.ts'
 import { embeddingPlants } from './embedding.ts'
 import { executionPlants } from './execution.ts'
 import { failoverPlants } from './failover.ts'
@@ -48,7 +49,7 @@ import { timeSeriesPlants } from './time-series.ts'
 import { toolPlants } from './tools.ts'
 import { transactionPlants } from './transactions.ts'
 
-export const plants: readonly Plant[] = [
+const declared: readonly Plant[] = [
   ...storagePlants,
   ...bulkPlants,
   ...raftPlants,
@@ -94,3 +95,17 @@ export const plants: readonly Plant[] = [
   ...ddlLockPlants,
   ...definitionPlants,
 ]
+
+/** A plant that a simulation finds runs twice: with its directed test, and as `NAME/search`. */
+function withDirectedTest(plant: Plant): Plant[] {
+  const { name } = plant
+  if (plant.test !== undefined) return [plant]
+  const test = Object.keys(directedTests).find((file) => name in directedTests[file])
+  if (test === undefined) throw new Error(`the plant ${name} has no directed test: add one to directed-tests.ts`)
+  return [
+    { ...plant, test, guards: directedTests[test][name] },
+    { ...plant, name: `${name}/search` },
+  ]
+}
+
+export const plants: readonly Plant[] = declared.flatMap(withDirectedTest)

@@ -115,7 +115,7 @@ export const raftPlants: readonly Plant[] = [
     ],
     // A leader's first entry leaves together with the older ones, so that a whole cluster hardly ever comes upon it.
     wishes: {},
-    script: 'figure-8',
-    guards: /a leader has every committed entry|a committed entry is never overwritten/,
+    test: 'src/replication/raft/golden.test.ts',
+    guards: /golden figure-8/,
   },
 ]

@@ -43,6 +43,17 @@ export function record(figure: Figure): void {
   if (file !== undefined) appendFileSync(file, `${JSON.stringify(figure, rounded)}\n`)
 }
 
+/** Takes each figure from the run with its median value, and gives it the spread of all. A list of worst cases may vary between runs. */
+export function medianOf(runs: readonly (readonly Figure[])[]): readonly Figure[] {
+  if (runs.length === 1) return runs[0]
+  const alike = Map.groupBy(runs.flat(), ({ row, unit, peerName }) => `${row} ${unit} ${peerName}`)
+  const sizeOf = ({ ours, ratio }: Figure): number => ours ?? ratio ?? 0
+  return Array.from(alike.values(), (figures) => ({
+    ...figures.toSorted((a, b) => sizeOf(a) - sizeOf(b))[figures.length >> 1],
+    rounds: figures.flatMap(({ ours, rounds }) => rounds ?? ours ?? []),
+  }))
+}
+
 /** Returns the results by file name. */
 export function readResults(root = checkout): Map<string, Results> {
   const folder = join(root, 'bench/results')

@@ -107,12 +107,12 @@ export async function compareCases(
   const rounds: [number, number][][] = []
   for (let round = 0; round < options.number('rounds', 3); round++)
     rounds.push(await runRound(cases, options.number('case-ms', 1000), setup))
-  const row = (title: string, peer: number, ours: number, isDetail: boolean, index?: number): void =>
+  const row = (title: string, peer: number, ours: number, isDetail: boolean, indexes: number[]): void =>
     report.row({
       bench: 'apps',
       row: `${name}: ${title}`.padEnd(report.json ? 0 : 48),
       ours,
-      rounds: index === undefined ? undefined : rounds.map((round) => round[index][1]),
+      rounds: rounds.map((round) => geometricMean(indexes.map((index) => round[index][1]))),
       peer,
       peerName: 'postgresql-15',
       unit: 'ms',
@@ -130,7 +130,13 @@ export async function compareCases(
   if (timed.length === 0) return
   const worstFirst = timed.toSorted((a, b) => a.theirs / a.ours - b.theirs / b.ours)
   const published = timed.length <= maxCasesInFull ? timed : worstFirst.slice(0, worstCases)
-  for (const one of timed) row(one.title, one.theirs, one.ours, !published.includes(one), one.index)
+  for (const one of timed) row(one.title, one.theirs, one.ours, !published.includes(one), [one.index])
   const [theirs, ours] = [timed.map((one) => one.theirs), timed.map((one) => one.ours)]
-  row('geometric mean', geometricMean(theirs), geometricMean(ours), false)
+  row(
+    'geometric mean',
+    geometricMean(theirs),
+    geometricMean(ours),
+    false,
+    timed.map(({ index }) => index),
+  )
 }

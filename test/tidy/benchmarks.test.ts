@@ -4,7 +4,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { chartOf } from '../../bench/chart.ts'
-import { chartPath, generatedBlock, pagePaths, publish, readResults, withTables } from '../../bench/results.ts'
+import {
+  chartPath,
+  generatedBlock,
+  medianOf,
+  pagePaths,
+  publish,
+  readResults,
+  withTables,
+} from '../../bench/results.ts'
 
 const root = join(import.meta.dirname, '../..')
 const pages = pagePaths.map((path) => readFileSync(join(root, path), 'utf8'))
@@ -53,4 +61,9 @@ test('a run replaces its results and its table', () => {
   const table =
     '--- |\n| Reads | 1,234/s | 990–1,300 in 3 rounds | Peer: 2,469/s | **0.50** |\n\nCommit 0123abcd, on 4 cores.'
   assert.ok(readFileSync(join(copy.path, pagePaths[0]), 'utf8').includes(table))
+})
+
+test('repeated runs publish the median one, with its own peer and the spread of all', () => {
+  const runs = [30, 10, 20].map((ours) => [{ row: 'reads', ours, peer: 100 - ours }])
+  assert.deepEqual(medianOf(runs), [{ row: 'reads', ours: 20, peer: 80, rounds: [30, 10, 20] }])
 })

@@ -38,6 +38,13 @@ test('merging is commutative, associative and idempotent', () => {
   fc.assert(fc.property(histories, laws), { seed, numRuns: 500 })
 })
 
+test("a write supersedes another peer's version that it has seen, also at a peer that gets both", () => {
+  const write = (state, origin) => afterWrite(state, { origin, timestamp: origin, deleted: false, restored: false }, [])
+  const first = write(absentRow, 1)
+  const second = write(first, 2)
+  assert.deepEqual(merge(first, second).siblings, second.siblings)
+})
+
 test('states survive encoding, and frames that arrive reversed and twice', () => {
   const roundTrip = (states: RowState[]) => {
     const out = new ByteWriter()

@@ -141,6 +141,20 @@ test('where the loop is the bottleneck the disk does not wait for callbacks, whi
   })
 })
 
+test('a record is not acknowledged while its write is in flight', async () => {
+  const sim = simIo(3)
+  await sim.run(async () => {
+    const log = await open(sim.io)
+    append(log, 1, 1, 'p')
+    await log.sync()
+    let acknowledged = false
+    sim.disk.stalled = []
+    append(log, 1, 2, 'p', 1, () => (acknowledged = true))
+    await new Promise<void>((done) => sim.io.tasks.after(100, done))
+    assert.equal(acknowledged, false)
+  })
+})
+
 test('a failed sync stops the node and acknowledges nothing', async () => {
   const sim = simIo(3)
   let acknowledged = false

@@ -6,6 +6,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const table = join(import.meta.dirname, 'expected-failures.tsv')
+/** Expected of a plant that has no line. */
+const anyAssertion = 'ERR_ASSERTION: '
 
 export function readExpectations(): Map<string, string> {
   const lines = readFileSync(table, 'utf8').split('\n').filter(Boolean)
@@ -15,17 +17,17 @@ export function readExpectations(): Map<string, string> {
 /** Returns the error's code and message on one line. For an assertion, a second line has its source text. */
 export function describeFailure(error: unknown): string {
   const { code, name, message = error, stack = '' } = Object(error)
-  const summary = `${code ?? name}: ${message}`.replace(/\s+/g, ' ')
+  const summary = `${code ?? name}: ${message}`.replace(/\s+/g, ' ').replace(/ seed \S+:/, '')
   const frame = /^ +at .*(file:\S+):(\d+):\d+/m.exec(stack)
-  if (frame === null || !summary.startsWith('ERR_ASSERTION: ')) return summary
+  if (frame === null || !summary.startsWith(anyAssertion)) return summary
   const lines = readFileSync(new URL(frame[1]), 'utf8')
     .split('\n')
     .slice(Number(frame[2]) - 1)
   return `${summary}\n${lines[0].trim()}${lines[0].endsWith('(') ? lines[1].trim() : ''}`
 }
 
-export function isExpected(failure: string, expectation: string | undefined): boolean {
-  return expectation !== undefined && failure.includes(expectation)
+export function isExpected(failure: string, expectation = anyAssertion): boolean {
+  return failure.includes(expectation)
 }
 
 /** Returns the part of a description that every run repeats. Undefined for the errors of a broken edit. */

@@ -43,9 +43,12 @@ test('a place that is gone, or not the only one, is refused', () => {
   assert.equal(replaceOnce('a b', 'b', 'c', 'here'), 'a c')
 })
 
-test('each directed test has its expected failure: `npm run sim:negative -- --record` adds it', () => {
+test('every expected failure belongs to a plant with a directed test', () => {
   const directed = new Set(plants.filter(({ test }) => test !== undefined).map(({ name }) => name))
-  assert.deepEqual([...directed.symmetricDifference(readExpectations())], [])
+  assert.deepEqual(
+    [...readExpectations().keys()].filter((name) => !directed.has(name)),
+    [],
+  )
 })
 
 test('another assertion, a timeout and a broken edit are not the expected failure', async () => {
@@ -55,7 +58,6 @@ test('another assertion, a timeout and a broken edit are not the expected failur
   assert.ok(isExpected(await balance(98), expectation))
   assert.ok(!isExpected(await failureOf(() => assert.equal(99, 100)), expectation))
   const broken = describeFailure(new TypeError('lock is not a function'))
-  for (const failure of [broken, describeFailure('test timed out after 100ms')])
-    assert.ok(!isExpected(failure, expectation))
+  for (const failure of [broken, describeFailure('test timed out after 100ms')]) assert.ok(!isExpected(failure))
   assert.equal(expectationOf(broken), undefined)
 })

@@ -85,6 +85,16 @@ test('a follower that has not applied a closed write serves no stale read after 
   assert.deepEqual(await column(reader, 'select balance from account where id = 1'), [0])
 })
 
+test('an optimistic write at a follower builds on a commit that the follower has not applied', async (t) => {
+  const cluster = await start(t, accounts)
+  const [near, far] = await sessions(cluster, 1, 3)
+  const increment = 'update account set balance = balance + 1 where id = 1 returning balance'
+  await cluster.advance('2s')
+  stallApplying(cluster, 3)
+  await near.query(increment)
+  assert.deepEqual(await column(far, increment), [102])
+})
+
 test('a snapshot includes a write that was in flight below it', async (t) => {
   const cluster = await start(t, accounts)
   const [writer, ...readers] = await sessions(cluster, 1, 1, 1)

@@ -127,10 +127,10 @@ test('a leaseholder decodes the chunks of many prepares one at a time', async (t
   assert.equal(most, 1)
 })
 
-async function freeze(cluster, node) {
-  await cluster.advance('12s')
+async function freeze(cluster, node, duration) {
+  await cluster.advance('16s')
   cluster.pause(node)
-  await cluster.advance('1500ms')
+  await cluster.advance(duration)
   cluster.resume(node)
 }
 
@@ -143,12 +143,12 @@ const shortFaults = {
       storeOf(cluster, 1).io.tasks.after(4500, () => cluster.nodes.map((node) => cluster.disk(node).resume()))
     },
   ],
-  'its gateway pauses': [isLockCheck, (cluster) => freeze(cluster, 2)],
+  'its gateway pauses': [isLockCheck, (cluster) => freeze(cluster, 2, '3s')],
   'its lease lapses': [
     isLockCheck,
     async (cluster, t) => {
       const { mock } = t.mock.method(LockLeases.prototype, 'retake', async () => {})
-      await freeze(cluster, 1)
+      await freeze(cluster, 1, '1500ms')
       await cluster.advance('1s')
       // Without the sweep, the validation is the first to miss the locks.
       storeOf(cluster, 2).stop()

@@ -50,7 +50,8 @@ test('a stale read sees both sides of a transfer that only its anchor has resolv
   storeOf(cluster, 2).leaseholder.commits.resolve = never
   await (await prepare(cluster)).commit()
   await cluster.advance('1500ms')
-  assert.deepEqual(await column(reader, 'select sum(balance)::int from account'), [3000])
+  const total = 'select balance + (select balance from account where id = 11) from account where id = 1'
+  assert.deepEqual(await Promise.race([column(reader, total), cluster.advance('1s')]), [200])
 })
 
 test('a fence aborts a prepared transaction for good', async (t) => {

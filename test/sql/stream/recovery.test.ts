@@ -281,10 +281,14 @@ test(
       create trigger note after insert or update on stock for each row execute function note();
       alter table stock enable replica trigger note`)
     world.broker.duplicate = 1
+    // Both copies then arrive in one batch.
+    b.crash()
     for (let sku = 0; sku < 5; sku++) {
       await a.rows(`insert into stock values (${sku}, 1)`)
       await world.sleep(1000)
     }
+    await b.start()
+    await world.expect(b, 'select count(*) from stock', ['5'])
     assert.deepEqual(await b.rows('select count(*) from applied'), ['5'])
   }),
 )

@@ -2,7 +2,7 @@
 export const directedTests: Record<string, Record<string, RegExp>> = {
   'src/storage/commit-log/commit-log.test.ts': {
     'forgotten-fsync': /the first segment is small/,
-    'acknowledged-before-durable': /a failed sync/,
+    'acknowledged-before-durable': /write is in flight/,
     'dropped-checkpoint': /released segments/,
     'recycled-ghost': /released segments/,
     'checkpoint-without-vote': /records of many streams/,
@@ -28,6 +28,7 @@ export const directedTests: Record<string, Record<string, RegExp>> = {
     'lease-begins-in-the-past': /a new lease/,
     'lease-before-own-entry': /its own term/,
     'followers-ahead-of-their-log': /a closed write/,
+    'optimistic-reads-unchecked': /an optimistic write/,
     'reads-ignore-flights': /in flight/,
   },
   'test/sim/replicas/lifecycle.test.ts': {
@@ -92,12 +93,11 @@ export const directedTests: Record<string, Record<string, RegExp>> = {
     'swarm-barrier-skips-writes': /a read barrier/,
     'recovery-no-cut': /recovery after quorum loss/,
   },
-  'test/sql/gateway/speculation.test.ts': { 'optimistic-reads-unchecked': /its own replica lacks/ },
   'test/sql/threads/cluster-sessions.test.ts': { 'swarm-relayed-snapshot-renewed': /keeps one snapshot/ },
   'test/sql/large-values.test.ts': { 'large-value-kept-though-changed': /values follow their rows/ },
   'src/testing/missed-ddl.test.ts': {
     'catalog-lease-ignored': /a node that is cut off/,
-    'catalog-lease-not-outwaited': /a node that is gone/,
+    'catalog-lease-not-outwaited': /a node that is cut off/,
   },
   'test/clients/failover.test.ts': {
     'replay-without-asking': /a lost response to a commit/,
@@ -133,9 +133,9 @@ export const directedTests: Record<string, Record<string, RegExp>> = {
   'test/clients/live-identities.test.ts': { 'live-identity-leaked': /under each kind of policy/ },
   'test/clients/live.test.ts': { 'live-not-resumed': /hangs without closing/ },
   'test/sql/stream/replication.test.ts': {
-    'stream-no-causal-context': /only concurrent writes conflict/,
     'stream-order-by-clock': /only concurrent writes conflict/,
   },
+  'src/replication/stream/row-state.test.ts': { 'stream-no-causal-context': /supersedes/ },
   'test/sql/stream/recovery.test.ts': {
     'stream-gap-ignored': /after a lost one/,
     'stream-duplicates-applied': /arrives twice/,

@@ -9,7 +9,11 @@ import { TimeSeries } from './time-series.ts'
 import type { Columns, TimeSeriesOptions } from './time-series-types.ts'
 
 export abstract class ModelHandles {
-  collection(this: Queryable, name: string, options?: CollectionOptions): Collection<any, any> {
+  collection<T extends object, Bson extends boolean>(
+    this: Queryable,
+    name: string,
+    options?: CollectionOptions,
+  ): Collection<T, Bson> {
     return new Collection(this, name, options)
   }
 

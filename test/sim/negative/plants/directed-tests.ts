@@ -83,7 +83,7 @@ export const directedTests: Record<string, Record<string, RegExp>> = {
     'swarm-open-transaction-collected': /stays open for/,
   },
   'test/sim/transactions/snapshots.test.ts': {
-    'swarm-reader-uncertain': /a certain snapshot/,
+    'swarm-reader-uncertain': /readers beside transfers/,
     'swarm-cursor-late': /taken by DECLARE/,
   },
   'test/sim/transactions/restarts.test.ts': { 'swarm-append-unchecked': /a small bulk insert/ },

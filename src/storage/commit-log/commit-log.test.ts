@@ -1,7 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import { DbError } from '../../base/index.ts'
-import type { Io } from '../../io/index.ts'
+import { type Io, sleep } from '../../io/index.ts'
 import { SimRandom, type SimSolo, simIo } from '../../testing/index.ts'
 import { type CommitLog, openCommitLog } from '../index.ts'
 
@@ -146,11 +146,11 @@ test('a record is not acknowledged while its write is in flight', async () => {
   await sim.run(async () => {
     const log = await open(sim.io)
     append(log, 1, 1, 'p')
-    await log.sync()
+    await sleep(sim.io.tasks, 100)
     let acknowledged = false
     sim.disk.stalled = []
     append(log, 1, 2, 'p', 1, () => (acknowledged = true))
-    await new Promise<void>((done) => sim.io.tasks.after(100, done))
+    await sleep(sim.io.tasks, 100)
     assert.equal(acknowledged, false)
   })
 })

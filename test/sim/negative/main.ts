@@ -145,7 +145,7 @@ function failsAsExpected({ name }: Plant, { failure }: Finding): boolean {
 /** Runs the seed without the bug, somewhat beyond the time at which the bug was found. */
 function control(plant: Plant, seed: string, foundAtMs: number | undefined, sound: Subject): Promise<Outcome> {
   const { wishes, quorum, feed, simulation, test, seconds } = plant
-  const inputs = JSON.stringify([wishes, quorum, feed, simulation, test, seconds, seed])
+  const inputs = JSON.stringify([seed, test ?? [wishes, quorum, feed, simulation, seconds]])
   const untilMs = foundAtMs && foundAtMs + 2000
   const outcome = controls.get(inputs) ?? sound.run({ wishing: plant.name, seed, untilMs })
   if (untilMs === undefined) controls.set(inputs, outcome)

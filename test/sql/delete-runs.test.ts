@@ -78,7 +78,8 @@ test('runs and stored keys leave the keys of the general path', async () => {
 })
 
 test('a large DELETE and an index build decode few rows, and index changes are sorted from the start', async (t) => {
-  await using s = await server({ ...small, largeCommitBytes: 100_000 })
+  // A run ends at each check of the clock. With short slices, a slow machine would check more often.
+  await using s = await server({ ...small, largeCommitBytes: 100_000, contendedSliceMicros: 1e9 })
   const rows = 8000
   await s.admin.query(`${table(rows)}; analyze t`)
   const computed = t.mock.method(RowWriter.prototype, 'writeEntryKey').mock

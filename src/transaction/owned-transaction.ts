@@ -20,9 +20,10 @@ export interface Savepoint {
  *   read only     it neither writes nor locks
  *   plain reads   it has no locking clause
  *   lone write    it is short and the transaction's only work, so it may run optimistically (`RunState.mode`)
+ *   lone delete   it was the transaction's only work, and has read nothing under its row locks but their rows
  *   timed reads   its snapshot is compared with a clock, which that of a read lease may trail
  */
-export type Intent = 'read only' | 'plain reads' | 'lone write' | 'timed reads'
+export type Intent = 'read only' | 'plain reads' | 'lone write' | 'lone delete' | 'timed reads'
 
 export interface OwnedTransaction extends Transaction {
   readonly owner: LockOwner

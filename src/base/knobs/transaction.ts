@@ -173,6 +173,7 @@ export const transactionProbes = [
   'barrierWaitsForPrepare',
   'bulkLocksLost',
   'cachedFenceRevoked',
+  'chunkResent',
   'clockRound',
   'clockRoundFollowsLease',
   'commitAfterFence',

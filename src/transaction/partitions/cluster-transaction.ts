@@ -166,6 +166,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   declare(intent: Intent): void {
     if (intent === 'timed reads') this.usesReadLeases = false
+    else if (intent === 'lone delete') this.#locks?.leases.allowGaps()
     else if (intent !== 'lone write') this.current.notePlainReads(this.statement)
     else if (knobs.optimisticRuns && !this.store.leadsAll) this.run.mode = 'optimistic'
   }

@@ -247,8 +247,11 @@ export interface HandoverRequest {
   readonly locks: Uint8Array
 }
 
+/** No lease has term 0. */
+export const noLease: LeaseId = { partition: 0, generation: 0, term: 0 }
+
 export interface RetakeRequest extends UnlockRequest {
-  /** The lease that last had these locks. */
+  /** The lease that last had these locks, or `noLease` if others may have had them meanwhile. */
   readonly lease: LeaseId
 }
 

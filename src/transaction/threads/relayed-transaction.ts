@@ -101,7 +101,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     // Even a lock on this node takes a round trip between threads.
     if (intent === 'lone write') this.run.mode = 'optimistic'
     else if (intent === 'timed reads') throw leaveWorker
-    else this.batch.plainStatement = this.statement
+    else if (intent !== 'lone delete') this.batch.plainStatement = this.statement
     if (intent === 'read only') this.#relay.preferQuietSnapshot()
   }
 

@@ -6,7 +6,7 @@ import { sleep } from '../../../src/io/index.ts'
 import { LsmEngine } from '../../../src/storage/lsm/lsm-engine.ts'
 import { LockLeases } from '../../../src/transaction/partitions/locks/lock-leases.ts'
 import { TransactionMachine } from '../../../src/transaction/partitions/machine.ts'
-import { chunkOperation, validateOperation } from '../../../src/transaction/partitions/routing.ts'
+import { chunkOperation, retakeOperation, validateOperation } from '../../../src/transaction/partitions/routing.ts'
 import { finish, storeOf } from '../replicas/replicas.ts'
 import { accounts, column, send, sessions, spread, start } from './sessions.ts'
 
@@ -164,6 +164,7 @@ for (const [name, [isDue, inject]] of Object.entries(shortFaults))
     const ask = routing.ask.bind(routing)
     const [reached, injected] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const attempts = new Set()
+    probeCounts.clear()
     routing.ask = (operation, key, request, ...rest) => {
       if (operation === chunkOperation) attempts.add(request.transaction)
       if (!isDue(operation, request)) return ask(operation, key, request, ...rest)
@@ -175,5 +176,82 @@ for (const [name, [isDue, inject]] of Object.entries(shortFaults))
     await inject(cluster, t)
     injected.resolve()
     assert.deepEqual([await commit.ended, attempts.size], ['ok', 1])
+    assert.equal(probeCounts.has('chunkResent'), name.includes('chunk'))
     assert.deepEqual(await column(client, 'table account'), [])
+  })
+
+test('a lapse late in a large commit repeats no validation that has succeeded', async (t) => {
+  const { cluster, client } = await largeDelete(t)
+  const { routing } = storeOf(cluster, 2)
+  const ask = routing.ask.bind(routing)
+  const [reached, injected] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  let [validated, retaken] = [0, 0]
+  routing.ask = async (operation, key, request, ...rest) => {
+    if (operation === retakeOperation) retaken += request.keys.length
+    if (!isLockCheck(operation, request)) return ask(operation, key, request, ...rest)
+    if (validated === 20) reached.resolve()
+    if (validated === 20) await injected.promise
+    await ask(operation, key, request, ...rest)
+    validated += request.checks.keys.length
+  }
+  const commit = send(client, 'commit')
+  await finish(cluster, reached.promise)
+  await shortFaults['its lease lapses'][1](cluster, t)
+  injected.resolve()
+  assert.equal(await commit.ended, 'ok')
+  // One batch spans the last two partitions, so its first row is checked twice.
+  assert.deepEqual({ validated, retaken }, { validated: 31, retaken: 15 })
+})
+
+const ownKey = 'select from account where id = 7 for key share'
+const checking = 'create function f() returns trigger language plpgsql as $$begin return old; end$$'
+const afterTwoLapses = {
+  'commits if it is alone': { runs: 1 },
+  'commits after a lock that has ended': { meanwhile: ownKey, runs: 1 },
+  'runs again beside a new holder': { meanwhile: `begin; ${ownKey}` },
+  'runs again after an update': { meanwhile: 'update account set balance = 1 where id = 7' },
+  'fails under a foreign key': {
+    schema: 'create table entry (account int references account)',
+    meanwhile: 'insert into entry values (7)',
+    runs: 1,
+    state: '23503',
+  },
+  'runs again with a trigger': {
+    schema: `${checking}; create trigger f before delete on account for each row execute function f()`,
+  },
+  'runs again with a volatile call': { sql: 'delete from account where random() < 2' },
+  'runs again with RETURNING': { sql: 'delete from account returning id' },
+  'fails in a block': { sql: 'begin; delete from account; commit', runs: 1, state: '40001' },
+  'fails before another statement': { sql: 'delete from account; select 1', runs: 1, state: '40001' },
+}
+
+for (const [name, one] of Object.entries(afterTwoLapses))
+  test(`a large DELETE whose locks missed a lease ${name}`, async (t) => {
+    const { schema = '', sql = 'delete from account', meanwhile = '', runs = 2, state = 'ok' } = one
+    const cluster = await start(t, `${accounts}; ${schema}`, { ...bulk, optimisticRuns: false })
+    const [client, other] = await sessions(cluster, 2, 3)
+    storeOf(cluster, 2).largeBytes = 40
+    const { routing } = storeOf(cluster, 2)
+    const ask = routing.ask.bind(routing)
+    const [reached, injected] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const owners = new Set()
+    routing.ask = (operation, ...rest) => {
+      if (operation === validateOperation && rest[1].transaction !== 0) owners.add(rest[1].owner.session)
+      if (operation !== chunkOperation && operation !== retakeOperation) return ask(operation, ...rest)
+      reached.resolve()
+      return injected.promise.then(() => ask(operation, ...rest))
+    }
+    const deletion = send(client, sql)
+    await finish(cluster, reached.promise)
+    await cluster.kill(1)
+    await cluster.advance('2s')
+    await cluster.restart(1)
+    await cluster.advance('2s')
+    await cluster.transferPartition(0, 1)
+    await other.query(meanwhile)
+    injected.resolve()
+    await cluster.advance('2s')
+    await other.query('commit')
+    assert.deepEqual([await deletion.ended, owners.size], [state, runs])
+    assert.equal((await column(other, 'select id from account for update')).length, state === 'ok' ? 0 : 30)
   })

@@ -10,7 +10,7 @@ import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { findDeferrableConflict, isDeferrablePrimary } from '../constraints/deferred-unique.ts'
 import { failingRow } from '../constraints/disclosure.ts'
-import { checkChildrenLater, checkParentsLater, type WriterOf } from '../constraints/foreign-keys.ts'
+import { checkChildrenLater, checkParentsLater, referencesToRows, type WriterOf } from '../constraints/foreign-keys.ts'
 import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { Lookahead, type LookaheadOptions } from '../lookahead.ts'
@@ -582,6 +582,13 @@ export class Delete extends Write<ChangeOptions> {
   override open(x: Execution): void {
     this.#runs = undefined
     super.open(x)
+  }
+
+  /** Whether a function, a trigger, a foreign key or the client may have acted on a row's lock. Call after the last row. */
+  reliesOnLocks(x: Execution): boolean {
+    const { writer, triggers, keeper, returning } = this.options
+    if (x.volatileCalls > 0 || (triggers ?? keeper ?? returning) !== undefined) return true
+    return referencesToRows(x.session.catalog, writer.options.access.descriptor).length > 0
   }
 
   protected override writeRun(x: Execution): number {

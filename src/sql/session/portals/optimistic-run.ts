@@ -18,7 +18,11 @@ export function isLoneWrite(session: TransactionAccess & CatalogAccess, plan: Pl
   if (tx.statement !== 1 || !tx.overlay.empty || tx.isolation !== 'read committed' || session.temporarySchema !== 0)
     return false
   // Other table methods write through a participant, which always needs the normal run.
-  if (!supports(session.catalog.relation(plan.query.modify.relation), 'rowLocks')) return false
+  return supports(session.catalog.relation(plan.query.modify.relation), 'rowLocks')
+}
+
+/** Call once for each execution of a lone write. */
+export function triesOptimism(plan: Plan): boolean {
   const backoff = backoffs.get(plan)
   return plan.estimatedRows <= knobs.maxOptimisticRows && (backoff === undefined || backoff.left-- <= 0)
 }

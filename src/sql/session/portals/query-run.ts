@@ -6,6 +6,7 @@
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { OwnedTransaction } from '../../../transaction/index.ts'
 import { Execution } from '../../execute/execution.ts'
+import { Delete } from '../../execute/modify/modify.ts'
 import { MovableRun } from '../../execute/operators/movable.ts'
 import { StatementDriver } from '../../execute/statement-driver.ts'
 import type { Plan } from '../../plan/plan.ts'
@@ -15,7 +16,7 @@ import type { StoredResult } from '../failover/session-tokens.ts'
 import { fixSnapshotFor } from '../transaction/admission.ts'
 import { Effects } from '../transaction/statement-undo.ts'
 import { HeldRows } from './held-rows.ts'
-import { commitOptimistically, isLoneWrite } from './optimistic-run.ts'
+import { commitOptimistically, isLoneWrite, triesOptimism } from './optimistic-run.ts'
 import type { QuerySession } from './planned-portal.ts'
 import { noteLongRun, placements } from './query-mover.ts'
 
@@ -36,6 +37,7 @@ export class QueryRun extends StatementDriver {
   rows = 0
   held: HeldRows | undefined
   isOptimistic = false
+  #isLoneWrite = false
   readonly #session: QuerySession
   readonly #plan: Plan
   readonly #values: readonly Value[]
@@ -90,7 +92,8 @@ export class QueryRun extends StatementDriver {
     const plan = this.#plan
     if (!plan.builder.hasLockingClause) tx.declare(plan.onlyReads ? 'read only' : 'plain reads')
     plan.operator.expect(maxRows || Number.POSITIVE_INFINITY)
-    if (isLoneWrite(this.#session, plan, maxRows === 0 && endsRequest)) tx.declare('lone write')
+    this.#isLoneWrite = isLoneWrite(this.#session, plan, maxRows === 0 && endsRequest)
+    if (this.#isLoneWrite && triesOptimism(plan)) tx.declare('lone write')
     this.isOptimistic = this.x.recordsDraws = tx.run.mode === 'optimistic'
   }
 
@@ -196,6 +199,7 @@ export class QueryRun extends StatementDriver {
     const plan = this.#plan
     if (this.#stored !== undefined) this.#stored.tag = this.tag
     if (this.isOptimistic && commitOptimistically(session, plan) === WAIT) return WAIT
+    if (this.#isLoneDelete()) this.tx.declare('lone delete')
     this.#endOptimism()
     session.block.noteSeen(this.tx.snapshot)
     plan.operator.close(this.x)
@@ -203,6 +207,12 @@ export class QueryRun extends StatementDriver {
     const micros = session.task.usedMicros - (this.#firstRowMicros ?? Number.POSITIVE_INFINITY)
     if (micros > knobs.minMovedMicros && plan.isMovable) noteLongRun(session, plan.query, micros, this.rows)
     return END
+  }
+
+  #isLoneDelete(): boolean {
+    const { operator, query } = this.#plan
+    if (!this.#isLoneWrite || this.isOptimistic || query.ctes.length > 0) return false
+    return operator instanceof Delete && !operator.reliesOnLocks(this.x)
   }
 
   #endOptimism(): void {

@@ -208,12 +208,13 @@ async function commitSeveral(
       timestamp = revoked
       await validateAll()
     }
-    if (attempt.manyLocks) {
-      const check = (): Promise<void> =>
-        validateLocks(store, attempt.locks, { owner, transaction, upTo: timestamp, wait: false })
-      // The prepares outlast a lease, so only this step repeats after its locks are retaken.
-      await (attempt.lockLeases?.whileHeld(check) ?? check())
-    }
+    if (attempt.manyLocks)
+      await validateLocks(store, attempt.locks, attempt.lockLeases, {
+        owner,
+        transaction,
+        upTo: timestamp,
+        wait: false,
+      })
     if (attempt.lastCheck !== undefined) await attempt.interrupt.guard(Promise.resolve(attempt.lastCheck()))
   } catch (error) {
     store.resolution.abort(transaction, written)

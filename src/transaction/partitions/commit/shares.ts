@@ -1,5 +1,5 @@
 /** Divides a commit's writes and checks by partition. Large write sets are sent ahead in chunks as they are divided. */
-import { DbError, knobs } from '../../../base/index.ts'
+import { DbError, knobs, probe } from '../../../base/index.ts'
 import { WriteSetBuilder } from '../../../encoding/index.ts'
 import { isSegment } from '../../../storage/index.ts'
 import { addToWriteSet, type Overlay } from '../../buffer/overlay.ts'
@@ -122,6 +122,7 @@ async function sendChunk({ routing }: ClusterStore, chunk: Chunk): Promise<unkno
       return await routing.ask(chunkOperation, chunk.first, chunk)
     } catch (error) {
       if (!isUnknown(error) || resends === knobs.maxChunkResends) throw error
+      probe('chunkResent')
     }
   }
 }

@@ -15,7 +15,7 @@ import { forKeyShare } from '../../lock-table.ts'
 import type { PendingWrites } from '../commit/pending-writes.ts'
 import type { LeaseHost, Leases } from '../leases.ts'
 import { Misrouted } from '../misrouted.ts'
-import type { HandoverRequest, KeyCheck, RetakeRequest, RetakeResponse } from '../requests.ts'
+import { type HandoverRequest, type KeyCheck, noLease, type RetakeRequest, type RetakeResponse } from '../requests.ts'
 import { RecentGrants } from './recent-grants.ts'
 import type { RowLocks } from './row-locks.ts'
 
@@ -96,6 +96,7 @@ export class LockHandover {
       const held = this.#locks.heldBy(owner)
       const lock = held?.find(text) ?? -1
       if (lock >= 0 && held!.mode(lock) >= mode) return held!.timestamp(lock) <= since
+      if (lease.term === noLease.term) return this.#locks.restore(owner, text, mode, maxTimestamp)
       if (!tenure || this.#locks.wasContested(text, mode, tenure.since, held)) return false
       if (this.#pending.mayBeFenced(replica, { transaction: owner.session, started: at })) return false
       probe('rowLockRetaken')

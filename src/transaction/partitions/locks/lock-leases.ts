@@ -6,10 +6,11 @@
  */
 import { DbError, knobs, Mutex } from '../../../base/index.ts'
 import { IntColumn } from '../../buffer/columns.ts'
+import { conflict } from '../../transaction.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
 import { isLostLock } from '../commit/commit-conflicts.ts'
 import { Regroup } from '../misrouted.ts'
-import type { LeaseId } from '../requests.ts'
+import { type LeaseId, noLease } from '../requests.ts'
 import { retakeOperation } from '../routing.ts'
 import { lockCheck } from './validate-locks.ts'
 
@@ -35,6 +36,8 @@ export class LockLeases {
   #moves = 0
   /** Of a bulk set. Requests for all its partitions at once would stall their leaseholder. */
   #turns: Mutex | undefined
+  /** The statement that called `allowGaps`. A later one may rely on the locks. */
+  #gapsStatement: number | undefined
 
   constructor(transaction: ClusterTransaction) {
     this.#transaction = transaction
@@ -57,22 +60,38 @@ export class LockLeases {
     return groups[groups.length - 1]
   }
 
-  /** Runs a commit's validation. If that misses a lock, it retakes the locks and runs again. */
-  async whileHeld<T>(validate: () => Promise<T>): Promise<T> {
+  /** Lets the commit lock a row again that others may have locked meanwhile, as an optimistic run does. The row must be unchanged. */
+  allowGaps(): void {
+    this.#gapsStatement = this.#transaction.statement
+  }
+
+  /**
+   * Runs a commit's validation. If that misses a lock, it retakes the locks and runs again.
+   * @param batch the ids of the validated locks, in ascending order, unless they are all
+   */
+  async whileHeld<T>(validate: () => Promise<T>, batch?: readonly number[]): Promise<T> {
     for (;;) {
       const moves = this.#moves
       try {
         return await validate()
       } catch (error) {
-        if (isLostLock(error)) await this.retake(() => true)
+        if (isLostLock(error)) await (batch ? this.#retakeBatch(batch) : this.retake(() => true))
         if (!isLostLock(error) || this.#moves === moves) throw error
       }
     }
   }
 
+  #retakeBatch(ids: readonly number[]): Promise<void> {
+    if (this.#gapsStatement === this.#transaction.statement) return this.#send(undefined, ids)
+    return this.#retakeAll(this.#groups.filter(({ first, end }) => first <= ids.at(-1)! && end > ids[0]))
+  }
+
   /** Retakes the locks of the chosen leases. Those of an unavailable partition are left to the next call. */
-  async retake(isChosen: (lease: LeaseId) => boolean): Promise<void> {
-    const chosen = this.#groups.filter(({ lease }) => isChosen(lease))
+  retake(isChosen: (lease: LeaseId) => boolean): Promise<void> {
+    return this.#retakeAll(this.#groups.filter(({ lease }) => isChosen(lease)))
+  }
+
+  async #retakeAll(chosen: readonly Group[]): Promise<void> {
     await Promise.all(chosen.map((group) => (group.retaking ??= this.#retakeGroup(group))))
   }
 
@@ -95,22 +114,26 @@ export class LockLeases {
     }
   }
 
-  async #send(group: Group, candidates: readonly number[]): Promise<void> {
+  /** Without a group, it takes the locks again whoever has had them, and throws serialization_failure if another holds one now. */
+  async #send(group: Group | undefined, candidates: readonly number[]): Promise<void> {
     const transaction = this.#transaction
     const { rowLocks, store, ownerId: owner, locks } = transaction
-    const isInGroup = (id: number): boolean => this.#groupOf.get(id) === group.number && rowLocks.mode(id) >= 0
+    const lease = group?.lease ?? noLease
+    const isInGroup = (id: number): boolean =>
+      (group === undefined || this.#groupOf.get(id) === group.number) && rowLocks.mode(id) >= 0
     const sendOne = async (ids: readonly number[]): Promise<void> => {
       const keys = ids.map((id) => lockCheck(rowLocks, id))
       let node = store.nodeId
       locks.noteLeaderOf(keys[0].key)
-      const request = { owner, lease: group.lease, keys }
+      const request = { owner, lease, keys }
       const response = await store.routing.ask(retakeOperation, keys[0].key, request, undefined, (by) => (node = by))
       locks.nodes.add(node)
       if (transaction.ended) return store.routing.release(new Set([node]), { owner, keys: undefined })
       const released = keys.filter((_, i) => rowLocks.mode(ids[i]) < 0)
       if (released.length > 0) locks.releaseEarly(released.map(({ key }) => key))
       for (const [i, id] of ids.entries()) if (response.held[i] && isInGroup(id)) this.note(id, response.lease)
-      if (response.held.includes(true) && !isSame(response.lease, group.lease)) this.#moves++
+      if (group === undefined && response.held.includes(false)) throw conflict('a row that it needs is locked')
+      if (response.held.includes(true) && !isSame(response.lease, lease)) this.#moves++
     }
     const byPartition = Map.groupBy(candidates.filter(isInGroup), (id) => store.partitionOf(rowLocks.key(id)))
     await Promise.all(

@@ -7,15 +7,20 @@ import type { ClusterStore } from '../cluster-store.ts'
 import { Regroup } from '../misrouted.ts'
 import { type KeyCheck, latestTimestamp, type OwnerId, type SpanCheck, type ValidateRequest } from '../requests.ts'
 import { unlockOperation, validateOperation } from '../routing.ts'
+import type { LockLeases } from './lock-leases.ts'
 
 export function lockCheck(locks: LockSet, id: number): KeyCheck {
   return { key: locks.key(id), at: locks.timestamp(id), mode: locks.mode(id) }
 }
 
-/** Throws serialization_failure, Regroup. */
+/**
+ * Call after the prepares, which outlast a lease. A lapse repeats only the batch that misses a lock, so the validation ends
+ * even if leases lapse more often than it takes. Throws serialization_failure, Regroup.
+ */
 export async function validateLocks(
   store: ClusterStore,
   locks: LockSet,
+  leases: LockLeases | undefined,
   request: Omit<ValidateRequest, 'checks'>,
 ): Promise<void> {
   const { routing, io } = store
@@ -38,6 +43,7 @@ export async function validateLocks(
     })
   }
   for (let id = 0; id < locks.size; ) {
+    const ids: number[] = []
     const checks: KeyCheck[] = []
     for (
       const end = Math.min(locks.size, id + knobs.validatedLocksPerTurn);
@@ -49,12 +55,11 @@ export async function validateLocks(
       if (!unchanged.has(locks.storage(id))) checks.push(lockCheck(locks, id))
       // The other modes also protect foreign keys, so they must still be held.
       else if (mode !== forNoKeyUpdate) checks.push({ key: locks.key(id), at: request.upTo, mode })
+      if (checks.length > ids.length) ids.push(id)
     }
     const groups = Map.groupBy(checks, ({ key }) => store.partitionOf(key))
-    await Promise.all([
-      io.scheduler.pace('preparing a large commit'),
-      ...Array.from(groups.values(), (keys) => validate(keys, [])),
-    ])
+    const check = (): Promise<unknown> => Promise.all(Array.from(groups.values(), (keys) => validate(keys, [])))
+    await Promise.all([io.scheduler.pace('preparing a large commit'), leases?.whileHeld(check, ids) ?? check()])
   }
 }
 

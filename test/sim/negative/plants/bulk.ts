@@ -315,8 +315,36 @@ export const bulkPlants: readonly Plant[] = [
   plantsOf('test/sim/transactions/large-changes.test.ts', /its lease lapses/)(
     'lapse-repeats-commit',
     'A lapsed lease repeats the whole commit.',
-    'transaction/partitions/commit/coordinator.ts',
-    'attempt.lockLeases?.whileHeld(check) ?? ',
+    'transaction/partitions/locks/validate-locks.ts',
+    'leases?.whileHeld(check, ids) ?? ',
     '',
+  ),
+  plantsOf('test/sim/transactions/large-changes.test.ts', /a lapse late/)(
+    'lapse-retakes-all-locks',
+    'One missing lock makes a large commit retake all.',
+    'transaction/partitions/locks/validate-locks.ts',
+    'whileHeld(check, ids)',
+    'whileHeld(check)',
+  ),
+  plantsOf('test/sim/transactions/large-changes.test.ts', /if it is alone/)(
+    'lone-delete-needs-old-locks',
+    'Two lapses fail a DELETE that nothing has disturbed.',
+    'transaction/partitions/locks/lock-leases.ts',
+    'this.#gapsStatement === this.#transaction.statement',
+    'false',
+  ),
+  plantsOf('test/sim/transactions/large-changes.test.ts', /under a foreign key/)(
+    'lock-gap-under-foreign-key',
+    'A DELETE misses a child row that was inserted while its lock was lost.',
+    'sql/session/portals/query-run.ts',
+    ' && !operator.reliesOnLocks(this.x)',
+    '',
+  ),
+  plantsOf('test/sim/transactions/large-changes.test.ts', /in a block/)(
+    'lock-gap-in-block',
+    'A block commits although others may have had its locks.',
+    'transaction/partitions/locks/lock-leases.ts',
+    'this.#gapsStatement === this.#transaction.statement',
+    'true',
   ),
 ]

@@ -7,7 +7,7 @@ export const smallBudgetBytes = 2 * 1024 ** 3
  * Replaces the launchers' defaults, and keeps the user's values. The low threshold gives each large buffer a mapping of its own,
  * which returns to the system when it is freed.
  */
-function withSmallAllocator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+export function withSmallAllocator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const small = { ...env }
   for (const [name, launched, value] of [
     ['MALLOC_MMAP_THRESHOLD_', '1048576', '131072'],

@@ -7,25 +7,27 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { hash } from 'node:crypto'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { groupNames } from './runner/groups.ts'
 import { plants } from './sim/negative/plants/index.ts'
 import { simulations } from './sim/simulations.ts'
 
-const plantsPerPart = 25
+const plantsPerPart = 50
 
 /** Shell commands by name. */
 const parts = new Map(groupNames.map((group) => [group, `node test/run.ts ${group}`]))
 parts.set('threads', 'npm run test:threads')
 parts.set('thread-faults', 'THREADS=2 NODES=3 FAULTS=3 node test/run.ts test/cluster/checkers.test.ts')
 parts.set('catalog', 'node test/sql/catalog/live.ts')
-for (let first = 0; first < plants.length; first += plantsPerPart) {
-  const names = plants.slice(first, first + plantsPerPart).map(({ name }) => `'${name}'`)
-  parts.set(`plants-${first / plantsPerPart + 1}`, `node test/sim/negative/main.ts ${names.join(' ')}`)
-}
-parts.set('sim-swarm', 'node test/sim/main.ts --full')
+for (const [kind, all] of Map.groupBy(plants, ({ test }) => (test === undefined ? 'searches' : 'plants')))
+  for (let first = 0; first < all.length; first += plantsPerPart) {
+    const names = all.slice(first, first + plantsPerPart).map(({ name }) => `'${name}'`)
+    // The groups run each directed test without its bug.
+    parts.set(`${kind}-${first / plantsPerPart + 1}`, `node test/sim/negative/main.ts --no-control ${names.join(' ')}`)
+  }
+parts.set('sim-swarm', 'node test/sim/main.ts --full --resume "$PART_RECORD.seeds"')
 for (const name of Object.keys(simulations))
   if (name !== 'everything') parts.set(`sim-${name}`, `node test/sim/main.ts --workload ${name} --seeds 20`)
 
@@ -55,16 +57,19 @@ function recordOf(...excluded: string[]): string {
 
 const [ofTree, ofCode] = [recordOf(), recordOf('bench', '*.md')]
 /** Plants and simulations check only the code, so a change to the manual or the benchmarks does not repeat them. */
-const markOf = (name: string): string => join(/^(plants|sim)-/.test(name) ? ofCode : ofTree, name)
+const markOf = (name: string): string => join(/^(plants|searches|sim)-/.test(name) ? ofCode : ofTree, name)
 const hasPassed = (name: string): boolean => existsSync(markOf(name))
 
 if (!values.list) {
   for (const [name, command] of chosen) {
     if (hasPassed(name)) continue
     console.log(`\n== ${name}`)
-    const env = { ...process.env, TEST_SCALE: 'release' }
-    if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status === 0) writeFileSync(markOf(name), '')
-    else process.exitCode = 1
+    const env = { ...process.env, TEST_SCALE: 'release', PART_RECORD: markOf(name) }
+    const began = performance.now()
+    if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status !== 0) process.exitCode = 1
+    else writeFileSync(markOf(name), `${Math.round((performance.now() - began) / 1000)} s`)
   }
 }
-for (const [name] of chosen) console.log(`${hasPassed(name) ? 'passed' : values.list ? 'to do ' : 'FAILED'}  ${name}`)
+for (const [name] of chosen)
+  if (hasPassed(name)) console.log(`passed  ${name}, in ${readFileSync(markOf(name), 'utf8')}`)
+  else console.log(`${values.list ? 'to do ' : 'FAILED'}  ${name}`)

@@ -3,6 +3,7 @@
  *
  *   npm run sim -- --seeds 300 [--from 1] [--workload bank,lists] [--faults crash,cut] [--seconds 30] [--jobs 2]
  *   npm run sim -- --full [--from 1]                       500 seeds and 100 of `everything`, which must reach every probe
+ *   npm run sim -- --full --resume FOLDER                  notes the seeds that pass there, and skips those noted
  *   npm run sim -- --seed 7 [--verbose]                    replays one seed, with what its nodes said
  *   npm run sim -- --workload events --seeds 1000          event stores, which are no cluster: events/main.ts
  *   npm run sim -- --workload quorum --seeds 500           quorum tables: quorum/run.ts
@@ -26,6 +27,7 @@ import { simulateEvents } from './events/main.ts'
 import { describe, type Violation } from './history.ts'
 import { simulations } from './simulations.ts'
 import { parseOptions, replayCommand, type SuiteOptions } from './swarm/options.ts'
+import { PassedSeeds } from './swarm/passed-seeds.ts'
 import { runSeed } from './swarm/run.ts'
 import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
 
@@ -97,7 +99,18 @@ async function runMany(suite: SuiteOptions): Promise<number> {
     if (first.length > 0) console.log(`  first to reach ${first.join(', ')}`)
     if (kinds !== '') console.log(describe(onePerKind(report.violations)))
   }
-  await spread(orders, suite.jobs ?? availableParallelism(), note)
+  const passed = suite.resume === undefined ? undefined : new PassedSeeds(suite.resume)
+  const left: SeedOrder[] = []
+  for (const order of orders) {
+    const report = passed?.get(order)
+    if (report === undefined) left.push(order)
+    else note(report)
+  }
+  sum.simulatedMs = 0
+  await spread(left, suite.jobs ?? availableParallelism(), (report, order) => {
+    passed?.add(order, report)
+    note(report)
+  })
   const realMs = Number(process.hrtime.bigint() - started) / 1e6
   for (const { seed, simulation, violations } of failed.sort((a, b) => Number(a.seed) - Number(b.seed)))
     console.log(`${replayCommand(seed, { ...suite, simulation })}  # ${violations[0].kind}`)
@@ -127,7 +140,11 @@ function reportProbes(seedsByProbe: ReadonlyMap<Probe, number>): boolean {
 }
 
 /** Hands orders to processes as they become free. A process that ends early has failed its seed. */
-async function spread(orders: SeedOrder[], jobs: number, note: (report: SeedReport) => void): Promise<void> {
+async function spread(
+  orders: SeedOrder[],
+  jobs: number,
+  note: (report: SeedReport, order: SeedOrder) => void,
+): Promise<void> {
   const left = orders.slice()
   const work = async () => {
     let child: ChildProcess | undefined
@@ -137,10 +154,10 @@ async function spread(orders: SeedOrder[], jobs: number, note: (report: SeedRepo
         env: testEnvironment(),
       })
       const report = await ask(child, order)
-      if (typeof report === 'object') note(report)
+      if (typeof report === 'object') note(report, order)
       else {
         child = undefined
-        note({ ...nothing(order), violations: [{ kind: 'process-ended', message: report, operations: [] }] })
+        note({ ...nothing(order), violations: [{ kind: 'process-ended', message: report, operations: [] }] }, order)
       }
     }
     child?.disconnect()

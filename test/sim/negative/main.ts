@@ -7,6 +7,7 @@
  *   npm run sim:negative -- --only tests     the directed tests; `simulations` selects the searches of seeds
  *   npm run sim:negative -- --changed        those whose source or test file differs from the commit $BASE, by default HEAD
  *   npm run sim:negative -- --workers 1
+ *   npm run sim:negative -- --no-control     does not run the directed tests without the bug; for a caller that runs all tests
  *   npm run sim:negative -- --record NAMES   notes how their tests fail; without names, of all that have no expected failure
  *   npm run sim:negative -- --record --list  lists those
  *
@@ -45,11 +46,13 @@ const { values: options, positionals: names } = parseArgs({
     record: { type: 'boolean' },
     only: { type: 'string' },
     workers: { type: 'string' },
+    'no-control': { type: 'boolean' },
     changed: { type: 'boolean' },
   },
 })
 const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
 if (unknown.length > 0) throw new Error(`there is no plant ${unknown.join(', ')}`)
+if (options.record && options['no-control']) throw new Error('--record needs the control runs')
 const expectations = readExpectations()
 const named = plants.filter(({ name, test }) =>
   names.length > 0 ? names.includes(name) : !options.record || (test !== undefined && !expectations.has(name)),
@@ -119,7 +122,8 @@ async function hunt(plant: Plant, sound: Subject): Promise<Verdict> {
       const hit = sick.find((violation) => guarded(plant, violation) && failsAsExpected(plant, violation))
       for (const { kind, failure } of sick) seen.add(failure?.slice(0, 200) ?? kind)
       if (hit === undefined) continue
-      const usual = (await control(plant, seed, stoppedAtMs, sound)).violations
+      const skipsControl = options['no-control'] && plant.test !== undefined
+      const usual = skipsControl ? [] : (await control(plant, seed, stoppedAtMs, sound)).violations
       if (usual.length === 0 && options.record && hit.failure)
         recordExpectation(plant.name, expectationOf(hit.failure)!)
       if (usual.length === 0)

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { resolve } from 'node:path'
 import { test } from 'node:test'
+import { filesOf, groupNames } from '../../runner/groups.ts'
 import { describeFailure, expectationOf, isExpected, readExpectations } from './expected-failures.ts'
 import { replaceOnce } from './plant.ts'
 import { plants } from './plants/index.ts'
@@ -35,6 +36,11 @@ test('every file still parses with its planted bug', () => {
 
 test('names are unique', () => {
   assert.equal(new Set(plants.map(({ name }) => name)).size, plants.length)
+})
+
+test('a group runs every directed test without its bug', () => {
+  const grouped = new Set(groupNames.flatMap((group) => filesOf(resolve(source, '..'), group)))
+  for (const { name, test } of plants) assert.ok(test === undefined || grouped.has(test), name)
 })
 
 test('a place that is gone, or not the only one, is refused', () => {

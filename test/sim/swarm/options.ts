@@ -19,6 +19,8 @@ export interface SuiteOptions {
   readonly wishes: Wishes
   /** Adds a seed of `everything` for every five of the swarm, and fails unless all probes are reached. */
   readonly full: boolean
+  /** A folder for the reports of the seeds that have passed. A later run with the same options skips those. */
+  readonly resume?: string | undefined
   readonly verbose: boolean
   /** Runs this simulation instead of the swarm. */
   readonly simulation?: SimulationName | undefined
@@ -31,6 +33,7 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
     options: {
       seeds: { type: 'string' },
       full: { type: 'boolean', default: false },
+      resume: { type: 'string' },
       threads: { type: 'string' },
       knobs: { type: 'string' },
       from: { type: 'string', default: '1' },
@@ -59,6 +62,7 @@ export function parseOptions(args: readonly string[]): SuiteOptions {
   return {
     simulation,
     full: values.full,
+    resume: values.resume,
     seeds: Number(values.seeds ?? (values.full ? 500 : 60)),
     from: Number(values.from),
     seed: values.seed,

@@ -1,2 +1,2 @@
 /** The release, as package.json says it. */
-export const version = '0.2.0'
+export const version = '0.3.0'

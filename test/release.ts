@@ -2,7 +2,7 @@
  * `npm run test:release`: every test at its full size, every planted bug and the seed searches.
  *
  *   npm run test:release                      the parts that have not yet passed on this working tree
- *   npm run test:release -- plants cluster    only the parts whose names start with these words
+ *   npm run test:release -- plants sim        only the parts whose names start with these words
  *   npm run test:release -- --list
  */
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -11,25 +11,24 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { groupNames } from './runner/groups.ts'
-import { plants } from './sim/negative/plants/index.ts'
 import { simulations } from './sim/simulations.ts'
 
-const plantsPerPart = 50
+const resume = '--resume "$CHECKPOINT"'
 
 /** Shell commands by name. */
-const parts = new Map(groupNames.map((group) => [group, `node test/run.ts ${group}`]))
-parts.set('threads', 'npm run test:threads')
-parts.set('thread-faults', 'THREADS=2 NODES=3 FAULTS=3 node test/run.ts test/cluster/checkers.test.ts')
-parts.set('catalog', 'node test/sql/catalog/live.ts')
-for (const [kind, all] of Map.groupBy(plants, ({ test }) => (test === undefined ? 'searches' : 'plants')))
-  for (let first = 0; first < all.length; first += plantsPerPart) {
-    const names = all.slice(first, first + plantsPerPart).map(({ name }) => `'${name}'`)
-    // The groups run each directed test without its bug.
-    parts.set(`${kind}-${first / plantsPerPart + 1}`, `node test/sim/negative/main.ts --no-control ${names.join(' ')}`)
-  }
-parts.set('sim-swarm', 'node test/sim/main.ts --full --resume "$PART_RECORD.seeds"')
+const parts = new Map([
+  ['groups', `node test/run.ts ${resume} ${groupNames.join(' ')}`],
+  ['threads-standalone', `THREADS=2 node test/run.ts ${resume} threads`],
+  ['threads-follower', `THREADS=2 GATEWAY=follower node test/run.ts ${resume} threads`],
+  ['threads-faults', 'THREADS=2 NODES=3 FAULTS=3 node test/run.ts test/cluster/checkers.test.ts'],
+  ['catalog', 'node test/sql/catalog/live.ts'],
+  // The groups run each directed test without its bug.
+  ['plants', `node test/sim/negative/main.ts ${resume} --only tests --no-control`],
+  ['searches', `node test/sim/negative/main.ts ${resume} --only simulations`],
+  ['sim-swarm', `node test/sim/main.ts ${resume} --full`],
+])
 for (const name of Object.keys(simulations))
-  if (name !== 'everything') parts.set(`sim-${name}`, `node test/sim/main.ts --workload ${name} --seeds 20`)
+  if (name !== 'everything') parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' } } })
 const chosen = (positionals.length > 0 ? positionals : ['']).flatMap((word) => {
@@ -57,14 +56,14 @@ function recordOf(...excluded: string[]): string {
 
 const [ofTree, ofCode] = [recordOf(), recordOf('bench', '*.md')]
 /** Plants and simulations check only the code, so a change to the manual or the benchmarks does not repeat them. */
-const markOf = (name: string): string => join(/^(plants|searches|sim)-/.test(name) ? ofCode : ofTree, name)
+const markOf = (name: string): string => join(/^(plants|searches|sim)/.test(name) ? ofCode : ofTree, name)
 const hasPassed = (name: string): boolean => existsSync(markOf(name))
 
 if (!values.list) {
   for (const [name, command] of chosen) {
     if (hasPassed(name)) continue
     console.log(`\n== ${name}`)
-    const env = { ...process.env, TEST_SCALE: 'release', PART_RECORD: markOf(name) }
+    const env = { ...process.env, TEST_SCALE: 'release', CHECKPOINT: `${markOf(name)}.checkpoint` }
     const began = performance.now()
     if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status !== 0) process.exitCode = 1
     else writeFileSync(markOf(name), `${Math.round((performance.now() - began) / 1000)} s`)

@@ -6,19 +6,24 @@
  *   node test/run.ts unit       the named groups, or files, which share one process
  *   node test/run.ts changed    the tests nearest to the uncommitted changes, or to those since the commit $BASE
  *   node test/run.ts threads    the suites to repeat with THREADS=2
+ *   node test/run.ts --resume FOLDER …    notes the files that pass there, and skips those noted
  *
  * Two batches run at once, and a third while they leave a core idle. $LANES sets a fixed number.
  * After $START_WITHIN seconds no further batch starts, and the files left out fail the run.
  */
 import { appendFileSync, createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { Checkpoint } from './runner/checkpoint.ts'
 import { batchesOf, defaultGroups, filesOf, longestFirst, onThreads, startsServers } from './runner/groups.ts'
 import { testsForChanges } from './runner/nearest.ts'
 import { allowedSkips, Report } from './runner/report.ts'
 import { runBatches } from './runner/runner.ts'
 
 const root = resolve(import.meta.dirname, '..')
-const asked = process.argv.length > 2 ? process.argv.slice(2) : defaultGroups
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { resume: { type: 'string' } } })
+const asked = positionals.length > 0 ? positionals : defaultGroups
+const checkpoint = values.resume === undefined ? undefined : new Checkpoint<number>(values.resume)
 const isFile = (word: string): boolean => word.endsWith('.test.ts')
 const batches = [
   ...asked
@@ -32,12 +37,14 @@ const batches = [
     ),
   ...batchesOf(asked.filter(isFile)),
 ]
+  .map((batch) => batch.filter((file) => checkpoint?.get(file) === undefined))
+  .filter((batch) => batch.length > 0)
 const count = batches.flat().length
 console.log(`${asked.join(', ')}: ${count} files`)
 mkdirSync(join(root, '.tmp'), { recursive: true })
 
 // Against PostgreSQL itself, the tests of our own features skip themselves.
-const report = new Report(count, console.log, process.env.PGURL === undefined ? allowedSkips() : undefined)
+const report = new Report(count, console.log, process.env.PGURL === undefined ? allowedSkips() : undefined, checkpoint)
 const log = createWriteStream(join(root, '.tmp', 'tests.log'))
 const startWithin = Number(process.env.START_WITHIN ?? Infinity)
 const options = {

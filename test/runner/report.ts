@@ -1,6 +1,7 @@
 /** The report of a test run: a line for each finished file, then the failures and the totals. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import type { Checkpoint } from './checkpoint.ts'
 
 /** Returns the names in the first column of skips.txt. */
 export function allowedSkips(): string[] {
@@ -14,6 +15,8 @@ export class Report {
   readonly #files: number
   readonly #print: (line: string) => void
   readonly #allowed: readonly string[] | undefined
+  readonly #checkpoint: Checkpoint<number> | undefined
+  readonly #failedFiles = new Set<string>()
   readonly #failures: string[] = []
   readonly #late: string[] = []
   #finished = 0
@@ -21,10 +24,16 @@ export class Report {
   #skipped = 0
 
   /** @param allowed a skip is a failure unless its reason contains one of these names */
-  constructor(files: number, print: (line: string) => void, allowed?: readonly string[]) {
+  constructor(
+    files: number,
+    print: (line: string) => void,
+    allowed?: readonly string[],
+    checkpoint?: Checkpoint<number>,
+  ) {
     this.#files = files
     this.#print = print
     this.#allowed = allowed
+    this.#checkpoint = checkpoint
   }
 
   passed(): void {
@@ -33,6 +42,8 @@ export class Report {
 
   failed(file: string, name: string, cause: string): void {
     this.#failures.push(`\nFAIL ${file}: ${name}\n${cause}`)
+    this.#failedFiles.add(file)
+    this.#checkpoint?.record(file, false, 0)
   }
 
   skipped(file: string, name: string, reason: string): void {
@@ -43,6 +54,7 @@ export class Report {
 
   finished(file: string, passed: boolean, milliseconds: number): void {
     this.durations.set(file, milliseconds / 1000)
+    this.#checkpoint?.record(file, passed && !this.#failedFiles.has(file), milliseconds)
     const count = String(++this.#finished).padStart(String(this.#files).length)
     const seconds = (milliseconds / 1000).toFixed(1).padStart(6)
     this.#print(`[${count}/${this.#files}] ${passed ? 'ok  ' : 'FAIL'} ${seconds} s  ${file}`)

@@ -22,12 +22,12 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { type Probe, probesByLayer } from '../../src/base/knobs/probes.ts'
+import { Checkpoint } from '../runner/checkpoint.ts'
 import { testEnvironment, testFlags } from '../runner/process.ts'
 import { simulateEvents } from './events/main.ts'
 import { describe, type Violation } from './history.ts'
 import { simulations } from './simulations.ts'
 import { parseOptions, replayCommand, type SuiteOptions } from './swarm/options.ts'
-import { PassedSeeds } from './swarm/passed-seeds.ts'
 import { runSeed } from './swarm/run.ts'
 import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
 
@@ -99,7 +99,7 @@ async function runMany(suite: SuiteOptions): Promise<number> {
     if (first.length > 0) console.log(`  first to reach ${first.join(', ')}`)
     if (kinds !== '') console.log(describe(onePerKind(report.violations)))
   }
-  const passed = suite.resume === undefined ? undefined : new PassedSeeds(suite.resume)
+  const passed = suite.resume === undefined ? undefined : new Checkpoint<SeedReport>(suite.resume)
   const left: SeedOrder[] = []
   for (const order of orders) {
     const report = passed?.get(order)
@@ -108,7 +108,7 @@ async function runMany(suite: SuiteOptions): Promise<number> {
   }
   sum.simulatedMs = 0
   await spread(left, suite.jobs ?? availableParallelism(), (report, order) => {
-    passed?.add(order, report)
+    passed?.record(order, report.violations.length === 0, report)
     note(report)
   })
   const realMs = Number(process.hrtime.bigint() - started) / 1e6

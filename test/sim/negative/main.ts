@@ -7,6 +7,7 @@
  *   npm run sim:negative -- --only tests     the directed tests; `simulations` selects the searches of seeds
  *   npm run sim:negative -- --changed        those whose source or test file differs from the commit $BASE, by default HEAD
  *   npm run sim:negative -- --workers 1
+ *   npm run sim:negative -- --resume FOLDER  notes the plants that are found there, and skips those noted
  *   npm run sim:negative -- --no-control     does not run the directed tests without the bug; for a caller that runs all tests
  *   npm run sim:negative -- --record NAMES   notes how their tests fail; without names, of all that have no expected failure
  *   npm run sim:negative -- --record --list  lists those
@@ -17,6 +18,7 @@
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { Checkpoint } from '../../runner/checkpoint.ts'
 import { changedFiles } from '../../runner/nearest.ts'
 import { describe } from '../history.ts'
 import { expectationOf, isExpected, readExpectations, recordExpectation } from './expected-failures.ts'
@@ -45,6 +47,7 @@ const { values: options, positionals: names } = parseArgs({
     list: { type: 'boolean' },
     record: { type: 'boolean' },
     only: { type: 'string' },
+    resume: { type: 'string' },
     workers: { type: 'string' },
     'no-control': { type: 'boolean' },
     changed: { type: 'boolean' },
@@ -53,6 +56,7 @@ const { values: options, positionals: names } = parseArgs({
 const unknown = names.filter((word) => !plants.some(({ name }) => name === word))
 if (unknown.length > 0) throw new Error(`there is no plant ${unknown.join(', ')}`)
 if (options.record && options['no-control']) throw new Error('--record needs the control runs')
+const checkpoint = options.resume === undefined ? undefined : new Checkpoint<Verdict>(options.resume)
 const expectations = readExpectations()
 const named = plants.filter(({ name, test }) =>
   names.length > 0 ? names.includes(name) : !options.record || (test !== undefined && !expectations.has(name)),
@@ -87,7 +91,8 @@ async function runAll(wanted: readonly Plant[]): Promise<number> {
     const sound = new Subject('')
     while (left.length > 0) {
       const next = left.shift()!
-      const verdict = await hunt(next, sound)
+      const verdict = checkpoint?.get(next.name) ?? (await hunt(next, sound))
+      checkpoint?.record(next.name, verdict.found && verdict.unsound.length === 0, verdict)
       const [sick, well] = verdict.seconds
       const times = `${sick.toFixed(1)} s, ${well.toFixed(1)} s without it`
       console.log(`[${++done}/${wanted.length}] ${next.name}: ${verdict.what} (${times})`)

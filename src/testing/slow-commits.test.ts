@@ -18,7 +18,7 @@ test('a commit outlasts write stalls that each end in a gap of the lease', async
     const holdsLease = replica.holdsLease.bind(replica)
     replica.holdsLease = (at) => cluster.now >= gapEnd && holdsLease(at)
   }
-  Object.defineProperty(engine, 'stalled', { get: () => stalls < 3 })
+  Object.defineProperty(engine, 'stalled', { get: () => stalls < 3 && cluster.now >= gapEnd })
   engine.unstalled = async () => {
     const stall = stalls
     await new Promise<void>((done) => store.io.tasks.after(4_000, done))

@@ -165,6 +165,15 @@ test('a revoked privilege or an ended login ends the stream, and clears the rows
   assert.deepEqual(values(me), ['bob'])
 })
 
+test('an ended login is noticed on a stream that stays connected', async (t) => {
+  const { logins, browser } = await application(t, { recheckMs: 20 })
+  const { follow, network } = browser('ada')
+  const me = follow('me')
+  await reaches(me, 'live')
+  logins.delete('ada')
+  await until('the end of the login', 20_000, () => network.received.includes('"status":401'))
+})
+
 test('a stream ends when its login expires, without another check', async (t) => {
   const { logins, post } = await application(t, { recheckMs: 3_600_000 })
   let end: Date | undefined

@@ -1,6 +1,7 @@
 /** `db.live()`: embedded, over the network, and in a simulated cluster. test/sim/live adds faults. */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
+import { NodeMonitor } from '../../src/client/connection/node-monitor.ts'
 import { type Client, type LiveQuery, type LiveResult, open } from '../../src/client/index.ts'
 import { LiveQueries } from '../../src/operations/live/live-queries.ts'
 import type { Database } from '../../src/sql/session/database/database.ts'
@@ -237,20 +238,23 @@ test('a slow consumer gets the newest result, and a large commit arrives whole',
   assert.deepEqual([await rowsOf(live), loadsOf(cluster)], [[235, 23_000_005], loads + 1], 'the queue is bounded')
 })
 
-test('it leaves a node that hangs without closing its connections', async () => {
-  await using cluster = await simCluster({ nodes: 3, seed: 1 })
-  await cluster.connect(1).query('create table t (id int primary key)')
-  const live = cluster.connect().live('select max(id) from t')
-  await next(live)
-  for (const node of cluster.nodes) {
-    cluster.pause(node)
-    await cluster.advance('3s')
-    await cluster.connect((node % 3) + 1).query('insert into t values ($1)', [node])
-    assert.deepEqual(await rowsOf(live), [node])
-    cluster.resume(node)
-    await cluster.advance('1s')
-  }
-})
+for (const failover of [true, false])
+  test(`it leaves a node that hangs without closing its connections, with failover ${failover}`, async (t) => {
+    // A client without failover has no node monitor.
+    if (!failover) t.mock.method(NodeMonitor.prototype, 'among', () => undefined)
+    await using cluster = await simCluster({ nodes: 3, seed: 1 })
+    await cluster.connect(1).query('create table t (id int primary key)')
+    const live = cluster.connect().live('select max(id) from t')
+    await next(live)
+    for (const node of cluster.nodes) {
+      cluster.pause(node)
+      await cluster.advance('3s')
+      await cluster.connect((node % 3) + 1).query('insert into t values ($1)', [node])
+      assert.deepEqual(await rowsOf(live), [node])
+      cluster.resume(node)
+      await cluster.advance('1s')
+    }
+  })
 
 test('it waits for a slow first result, but leaves a node that hangs before it', async () => {
   await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '2m' })

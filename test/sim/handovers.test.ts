@@ -40,21 +40,32 @@ test('a commit whose entry the next leader overwrites is not acknowledged for it
   assert.deepEqual((await cluster.connect(2).query('select v from t where id = 1')).rows, [{ v: 1 }])
 })
 
-test('a leader with a slow disk stops serving a span that its followers have split', async () => {
-  await using cluster = await ledByFirst()
-  cluster.disk(1).slow('450ms')
-  let isSplit = false
-  const splitting = cluster.splitAt('t', 5).finally(() => (isSplit = true))
-  while (!isSplit) {
-    const leased = cluster.nodes.flatMap((node) => {
-      const { replicas, clock } = hostOf(cluster, node)
-      return [...replicas.values()].filter((replica) => replica.holdsLease(clock.last))
-    })
-    assert.ok(leased.length < 2 || !overlap(leased[0].partition, leased[1].partition), `at ${cluster.now} ms`)
-    await cluster.advance('5ms')
-  }
-  await splitting
-})
+/** Keeps node 1 from applying a split for longer than an election takes. Its log stays fast, so it keeps the lead. */
+function stallAtSplit(cluster: SimCluster): void {
+  const { engine, replicas, io } = hostOf(cluster, 1)
+  const [replica] = replicas.values()
+  const end = cluster.now + 3000
+  Object.defineProperty(engine, 'stalled', { get: () => replica.frozen && cluster.now < end })
+  engine.unstalled = () => new Promise((done) => io.tasks.after(100, done))
+}
+
+for (const fault of ['a slow disk', 'a write stall'])
+  test(`a leader with ${fault} stops serving a span that its followers have split`, async () => {
+    await using cluster = await ledByFirst()
+    if (fault === 'a slow disk') cluster.disk(1).slow('450ms')
+    else stallAtSplit(cluster)
+    let isSplit = false
+    const splitting = cluster.splitAt('t', 5).finally(() => (isSplit = true))
+    while (!isSplit) {
+      const leased = cluster.nodes.flatMap((node) => {
+        const { replicas, clock } = hostOf(cluster, node)
+        return [...replicas.values()].filter((replica) => replica.holdsLease(clock.last))
+      })
+      assert.ok(leased.length < 2 || !overlap(leased[0].partition, leased[1].partition), `at ${cluster.now} ms`)
+      await cluster.advance('5ms')
+    }
+    await splitting
+  })
 
 test('a commit ends when a snapshot replaces its entry', async () => {
   await using cluster = await ledByFirst()
@@ -84,19 +95,24 @@ test('a commit ends when a snapshot replaces its entry', async () => {
   await cluster.connect(1).query('update t set v = 2 where id = 1')
 })
 
-test('a waiter does not get an advisory lock when the lease moves', async () => {
-  await using cluster = await ledByFirst()
-  await using holder = await cluster.connect(2).begin()
-  await holder.query('select pg_advisory_xact_lock(7)')
-  let isGranted = false
-  const waiting = cluster
-    .connect(3)
-    .query('select pg_advisory_xact_lock(7)')
-    .then(() => (isGranted = true))
-  await cluster.advance('100ms')
-  await cluster.transferLeader('t', 2)
-  await cluster.advance('3s')
-  assert.equal(isGranted, false)
-  await holder.commit()
-  await waiting
-})
+for (const news of ['at once', 'late'])
+  test(`a waiter does not get an advisory lock when the lease moves, and its node learns that ${news}`, async () => {
+    await using cluster = await ledByFirst()
+    await using holder = await cluster.connect(2).begin()
+    await holder.query('select pg_advisory_xact_lock(7)')
+    let isGranted = false
+    const waiting = cluster
+      .connect(3)
+      .query('select pg_advisory_xact_lock(7)')
+      .then(() => (isGranted = true))
+    await cluster.advance('100ms')
+    if (news === 'late') cluster.slow(2, 3, '100ms')
+    const transfer = cluster.transferLeader('t', 2)
+    await cluster.until(() => ![...hostOf(cluster, 1).replicas.values()][0].serving)
+    // This request makes the former leader forget its locks.
+    await Promise.all([transfer, cluster.connect(3).query('select pg_advisory_xact_lock(8)')])
+    await cluster.advance('3s')
+    assert.equal(isGranted, false)
+    await holder.commit()
+    await waiting
+  })

@@ -125,9 +125,10 @@ test('a batch that meets a locked child holds no later one while it waits', asyn
     30_000,
     async () => (await s.admin.one('select count(*)::int from pg_locks where not granted')) === 1,
   )
-  assert.equal(await holder.one('select id from part where id = 1 for update nowait'), 1)
+  const laterChild = await holder.one('select id from part where id = 1 for update nowait')
   await holder.query('commit')
   await deleted
+  assert.equal(laterChild, 1)
   assert.equal(await holder.one('select count(*)::int from part where id in (1, 193)'), 1)
 })
 

@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import { run as runTests } from 'node:test'
 import type { Violation } from '../history.ts'
-import { describeFailure } from './expected-failures.ts'
+import { describeFailure, notRun } from './expected-failures.ts'
 import { plant } from './plant.ts'
 import { plants } from './plants/index.ts'
 
@@ -77,7 +77,7 @@ async function failedTests(file: string, scale: string): Promise<readonly Findin
   process.env.TEST_SCALE = scale
   const events = runTests({
     files: [join(import.meta.dirname, '../../..', file)],
-    execArgv: ['--import', import.meta.resolve('./planted-import.ts')],
+    execArgv: ['./planted-import.ts', './fail-fast.ts'].flatMap((name) => ['--import', import.meta.resolve(name)]),
     testNamePatterns: (bug ? [bug] : plants.filter(({ test }) => test === file)).map(({ guards }) => guards),
   })
   const failed: Finding[] = []
@@ -86,17 +86,20 @@ async function failedTests(file: string, scale: string): Promise<readonly Findin
       const { error } = data.details
       const isInherited = (error as { failureType?: string }).failureType === 'subtestsFailed'
       const failure = (isInherited && failed.at(-1)?.failure) || describeFailure(error.cause ?? error)
-      failed.push({ kind: 'test', message: data.name, operations: [], failure })
+      if (!failure.includes(notRun)) failed.push({ kind: 'test', message: data.name, operations: [], failure })
     }
   return failed
 }
 
 let counted = 0
 process.on('message', (order: Order) => {
+  const began = performance.now()
   run(order).then(
     (outcome) => {
       const now = cpuSeconds()
-      process.send!({ ...outcome, cpuSeconds: now - counted })
+      // A directed test runs in a child process, whose CPU time is not known here.
+      const isDirected = plants.some(({ name, test }) => name === order.wishing && test !== undefined)
+      process.send!({ ...outcome, cpuSeconds: isDirected ? (performance.now() - began) / 1000 : now - counted })
       counted = now
     },
     (error) => {

@@ -49,12 +49,9 @@ test('a place that is gone, or not the only one, is refused', () => {
   assert.equal(replaceOnce('a b', 'b', 'c', 'here'), 'a c')
 })
 
-test('every expected failure belongs to a plant with a directed test', () => {
+test('the plants and the expected failures match: `sim:negative -- --record` adds the missing ones', () => {
   const directed = new Set(plants.filter(({ test }) => test !== undefined).map(({ name }) => name))
-  assert.deepEqual(
-    [...readExpectations().keys()].filter((name) => !directed.has(name)),
-    [],
-  )
+  assert.deepEqual([...directed.symmetricDifference(readExpectations())], [])
 })
 
 test('another assertion, a timeout and a broken edit are not the expected failure', async () => {
@@ -64,6 +61,7 @@ test('another assertion, a timeout and a broken edit are not the expected failur
   assert.ok(isExpected(await balance(98), expectation))
   assert.ok(!isExpected(await failureOf(() => assert.equal(99, 100)), expectation))
   const broken = describeFailure(new TypeError('lock is not a function'))
-  for (const failure of [broken, describeFailure('test timed out after 100ms')]) assert.ok(!isExpected(failure))
+  for (const failure of [broken, describeFailure('test timed out after 100ms')])
+    assert.ok(!isExpected(failure, expectation))
   assert.equal(expectationOf(broken), undefined)
 })

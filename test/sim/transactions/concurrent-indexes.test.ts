@@ -66,6 +66,16 @@ for (const nodes of [1, 3]) {
   })
 }
 
+test('two commits that read the descriptor at the same time keep both indexes', async (t) => {
+  const cluster = await start(t, accounts)
+  await cluster.transferPartition(0, 1)
+  const builders = await sessions(cluster, 2, 3)
+  for (const [i, client] of builders.entries()) await client.query(`begin; create index i${i} on account (balance)`)
+  cluster.delay('20ms')
+  assert.deepEqual(await Promise.all(builders.map((client) => send(client, 'commit').ended)), ['ok', 'ok'])
+  assert.deepEqual(await indexesOf(builders[0]), ['i0', 'i1'])
+})
+
 for (const [change, expected] of [
   ['truncate account', []],
   ['alter table account drop balance', []],

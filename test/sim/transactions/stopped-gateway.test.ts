@@ -35,8 +35,8 @@ for (const [name, script, balance] of [
       rows.map((row) => row.balance),
       [balance, balance],
     )
-    // The gateway's read lease lasts up to 400 ms more. Recovery would take about 4 s.
-    assert.ok(cluster.now - began < 1000, `the next writer waited ${cluster.now - began} ms`)
+    // Recovery would take about a second.
+    assert.ok(cluster.now - began < 300, `the next writer waited ${cluster.now - began} ms`)
   })
 
 test('a gateway that is cut off stops all the same', async () => {

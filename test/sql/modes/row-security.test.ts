@@ -39,6 +39,9 @@ test('row security in every mode', async (t) => {
         assert.equal(await outcome(sql.replace('$', table)), '', sql)
       await owner.query(`drop policy own on ${table}; create policy adding on ${table} for insert with check (true)`)
       assert.equal(await outcome(`insert into ${table} values ('bob/1', 9)`), mode === 'quorum' ? '42501' : '23505')
+      await owner.query(`create policy changing on ${table} for update using (id like current_user || '/%')`)
+      const merges = mode === 'quorum' || mode === 'local'
+      assert.equal(await outcome(`insert into ${table} values ('bob/1', 8)`), merges ? '42501' : '23505')
       await ann.query(`delete from ${table} where id = 'bob/1'`)
       assert.deepEqual(await column(owner, `select n from ${table} where id = 'bob/1'`), [0])
     })

@@ -53,7 +53,7 @@ export const ddlLockPlants: readonly Plant[] = [
   indexes(
     'index-descriptor-unlocked',
     "Two commits merge their indexes into the same version of the table's descriptor.",
-    /simultaneous.*on 3 /,
+    /read the descriptor at the same time/,
     edit('session/transaction/catalog-writer', 'yield* lockKeys(session, keys)', ';'),
   ),
   refresh(

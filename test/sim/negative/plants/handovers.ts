@@ -11,11 +11,16 @@ const handover = 'transaction/partitions/locks/lock-handover.ts'
 const replica = 'replication/partitions/partition-replica.ts'
 
 export const handoverPlants: readonly Plant[] = [
-  plant('lease-until-split-applied', 'A leader serves its whole span until it has applied a split.', /slow disk/, {
-    file: replica,
-    find: 'if (this.frozen && this.applied < raft.commit) return false',
-    replace: '',
-  }),
+  plant(
+    'lease-until-split-applied',
+    'A leader serves its whole span until it has applied a split.',
+    /followers have split/,
+    {
+      file: replica,
+      find: 'if (this.frozen && this.applied < raft.commit) return false',
+      replace: '',
+    },
+  ),
   plant('proposal-outlives-snapshot', 'A proposal stays in flight after a snapshot.', /snapshot replaces/, {
     file: replica,
     find: 'it contains.\n    this.#abandonProposals()',

@@ -55,15 +55,16 @@ export const modeMigrationPlants: readonly Plant[] = [
     '((cell.at ?? 0) - (own.at ?? 0) || from - (own.from ?? 0)) > 0',
     'false',
   ]),
-  bug('identity-added-to-stream-key', 'Peers generate the same keys.', sites, [
-    'modes/stream/definition.ts',
-    'if (setsDefault &&',
-    'if (false &&',
-  ]),
+  bug(
+    'identity-added-to-stream-key',
+    'Peers generate the same keys.',
+    { test: 'test/sql/stream/migrations.test.ts', guards: /a key cannot become serial/ },
+    ['modes/stream/definition.ts', 'if (setsDefault &&', 'if (false &&'],
+  ),
   bug(
     'rewrite-assumes-consensus',
     'DROP ATTRIBUTE empties a quorum table.',
-    histories(/a quorum table/),
+    kinds(/a quorum table refuses the changes of types/),
     ['sql/ddl/index/indexes.ts', "requireCapability(before, 'rewrite',", 'void ('],
     ['sql/ddl/index/indexes.ts', "requireCapability(access.descriptor, 'rewrite',", 'void ('],
   ),

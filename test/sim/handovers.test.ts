@@ -116,3 +116,21 @@ for (const news of ['at once', 'late'])
     await holder.commit()
     await waiting
   })
+
+for (const fault of ['stalls', 'vanishes'])
+  for (const sick of fault === 'stalls' ? [1, 3] : [3])
+    test(`a healthy voter is not removed just after node ${sick} ${fault}`, async () => {
+      await using cluster = await ledByFirst()
+      const [{ partition }] = hostOf(cluster, 1).replicas.values()
+      const { changes } = cluster.opened(1).opened.controller
+      if (fault === 'stalls') cluster.disk(sick).stall()
+      else await cluster.vanish(sick)
+      const write = () => cluster.connect(2).query('update t set v = v + 1')
+      const first = write()
+      await cluster.advance('20ms')
+      const removal = changes.run({ kind: 'replicas', partition: partition.id, remove: 2 }).catch((error) => error)
+      await cluster.advance('15s')
+      assert.match(String(await removal), /no working majority|does not lead/)
+      await Promise.all([first, write()])
+      cluster.disk(sick).resume()
+    })

@@ -190,8 +190,27 @@ export class Changes {
     const next = voters.filter((r) => !gone.includes(r))
     if (fresh !== undefined && !next.includes(fresh)) next.push(fresh)
     const rest = learners.filter((r) => r !== fresh && !gone.includes(r))
+    if (voters.some((r) => gone.includes(r))) await this.#requireMajority(replica, next)
     await this.#configure(replica, { voters: next, learners: rest })
     this.#host.routes.update(replica)
+  }
+
+  /** Waits until a majority of the voters has stored the current log. Without one, a change to them would stop all writes. */
+  async #requireMajority(replica: PartitionReplica, voters: readonly number[]): Promise<void> {
+    const { raft, partition } = replica
+    const { liveness, health } = this.#host
+    const { lastIndex } = raft
+    const isWorking = (node: number): boolean => liveness.hears(node) && health.ailmentOf(node) !== 'stalled disk'
+    const majorityHas = (index: number): boolean => {
+      const current = raft.progress().filter((one) => voters.includes(one.replica) && one.match >= index)
+      return 2 * current.filter((one) => isWorking(nodeOfReplica(one.replica))).length > voters.length
+    }
+    await until(this.#host, replica, () => majorityHas(lastIndex) || !majorityHas(0), configurationMs)
+    if (raft.role !== 'leader') throw notLeading(partition.id)
+    if (majorityHas(lastIndex)) return
+    throw new DbError('object_not_in_prerequisite_state', `partition ${partition.id} would have no working majority`, {
+      hint: 'Restart or replace its failed nodes first.',
+    })
   }
 
   /** A node that was just handed the leadership needs a Raft round before it serves. */

@@ -69,11 +69,14 @@ export class SickHosts {
     const others = nodes.members().filter((node) => node !== sick)
     // The previous fault may have left a node behind, without which the others are no majority.
     const isChecked = this.checksLiveness && others.length >= 2 && (await nodes.until(() => this.#isWhole(), 1_500))
+    const processes = others.map(({ io }) => io)
     const end = begin(sick)
     const limitMs = boundMs + (boundMessages * nodes.world.internet.delayMicros[1]) / 1000
     const waiting = new Set(isChecked ? others : [])
     for (const node of waiting) void this.#write(node).then(() => waiting.delete(node))
     await Promise.all([nodes.until(() => waiting.size === 0, limitMs), nodes.sleep(this.#random.between(300, limitMs))])
+    // The `merge` fault may have crashed a second node, which leaves no majority of three replicas.
+    if (processes.some((io) => io.dead)) waiting.clear()
     for (const { id, leaving } of waiting) {
       const message = `a write through node ${id} did not commit within ${limitMs} ms of node ${sick.id}'s fault, at ${nodes.world.nowMicros / 1000} ms`
       if (!leaving) this.violations.push({ kind: 'not-live', message, operations: [] })

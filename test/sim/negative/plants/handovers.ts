@@ -21,6 +21,11 @@ export const handoverPlants: readonly Plant[] = [
       replace: '',
     },
   ),
+  plant('removal-leaves-no-majority', 'A healthy voter is removed while another has failed.', /healthy voter/, {
+    file: 'replication/partitions/changes.ts',
+    find: 'await this.#requireMajority(replica, next)',
+    replace: ';',
+  }),
   plant('proposal-outlives-snapshot', 'A proposal stays in flight after a snapshot.', /snapshot replaces/, {
     file: replica,
     find: 'it contains.\n    this.#abandonProposals()',

@@ -11,7 +11,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { groupNames } from './runner/groups.ts'
-import { simulations } from './sim/simulations.ts'
+import { fullRunShares, type SimulationName, simulations } from './sim/simulations.ts'
 
 const resume = '--resume "$CHECKPOINT"'
 
@@ -27,8 +27,9 @@ const parts = new Map([
   ['searches', `node test/sim/negative/main.ts ${resume} --only simulations`],
   ['sim-swarm', `node test/sim/main.ts ${resume} --full`],
 ])
-for (const name of Object.keys(simulations))
-  if (name !== 'everything') parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
+for (const name of Object.keys(simulations) as SimulationName[])
+  if (!fullRunShares.has(name))
+    parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' } } })
 const chosen = (positionals.length > 0 ? positionals : ['']).flatMap((word) => {

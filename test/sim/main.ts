@@ -2,7 +2,7 @@
  * Runs many seeds of the swarm over worker processes, one per core.
  *
  *   npm run sim -- --seeds 300 [--from 1] [--workload bank,lists] [--faults crash,cut] [--seconds 30] [--jobs 2]
- *   npm run sim -- --full [--from 1]                       500 seeds and 100 of `everything`, which must reach every probe
+ *   npm run sim -- --full [--from 1]                       500 seeds and those of `fullRunShares`, which must reach every probe
  *   npm run sim -- --full --resume FOLDER                  notes the seeds that pass there, and skips those noted
  *   npm run sim -- --seed 7 [--verbose]                    replays one seed, with what its nodes said
  *   npm run sim -- --workload events --seeds 1000          event stores, which are no cluster: events/main.ts
@@ -26,7 +26,7 @@ import { Checkpoint } from '../runner/checkpoint.ts'
 import { testEnvironment, testFlags } from '../runner/process.ts'
 import { simulateEvents } from './events/main.ts'
 import { describe, type Violation } from './history.ts'
-import { simulations } from './simulations.ts'
+import { fullRunShares, simulations } from './simulations.ts'
 import { parseOptions, replayCommand, type SuiteOptions } from './swarm/options.ts'
 import { runSeed } from './swarm/run.ts'
 import type { SeedOrder, SeedReport } from './swarm/seed-process.ts'
@@ -79,7 +79,8 @@ async function runMany(suite: SuiteOptions): Promise<number> {
     return { seed: String(suite.from + i), seconds, wishes, simulation, twice, ...leastOf(seconds) }
   })
   if (suite.full)
-    for (const order of orders.slice(0, Math.ceil(suite.seeds / 5))) orders.push({ ...order, simulation: 'everything' })
+    for (const [simulation, share] of fullRunShares)
+      for (const order of orders.slice(0, Math.ceil(suite.seeds * share))) orders.push({ ...order, simulation })
   const seedsByProbe = new Map<Probe, number>()
   const started = process.hrtime.bigint()
   const failed: SeedReport[] = []

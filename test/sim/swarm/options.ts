@@ -17,7 +17,7 @@ export interface SuiteOptions {
   readonly seconds: number
   readonly jobs: number | undefined
   readonly wishes: Wishes
-  /** Adds a seed of `everything` for every five of the swarm, and fails unless all probes are reached. */
+  /** Adds the seeds of `fullRunShares`, and fails unless all probes are reached. */
   readonly full: boolean
   /** A folder for the reports of the seeds that have passed. A later run with the same options skips those. */
   readonly resume?: string | undefined

@@ -221,6 +221,10 @@ const afterTwoLapses = {
   },
   'runs again with a volatile call': { sql: 'delete from account where random() < 2' },
   'runs again with RETURNING': { sql: 'delete from account returning id' },
+  'runs again beside another write': {
+    schema: 'create table note (id int)',
+    sql: 'with noted as (insert into note values (1)) delete from account',
+  },
   'fails in a block': { sql: 'begin; delete from account; commit', runs: 1, state: '40001' },
   'fails before another statement': { sql: 'delete from account; select 1', runs: 1, state: '40001' },
 }

@@ -3,6 +3,7 @@
  */
 import { Advisory } from './advisory.ts'
 import { Appends } from './appends.ts'
+import { Backfills } from './backfills.ts'
 import { Bank } from './bank.ts'
 import { Bookings } from './bookings.ts'
 import { Cursors } from './cursors.ts'
@@ -54,6 +55,7 @@ const classes = {
   bookings: Bookings,
   appends: Appends,
   replays: Replays,
+  backfills: Backfills,
 } as const
 
 export type WorkloadName = keyof typeof classes

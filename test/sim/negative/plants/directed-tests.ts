@@ -8,6 +8,7 @@ export const directedTests: Record<string, Record<string, RegExp>> = {
     'checkpoint-without-vote': /records of many streams/,
     'vote-not-persisted': /records of many streams/,
   },
+  'test/sim/transactions/large-changes.test.ts': { 'many-locks-unvalidated': /runs again after an update/ },
   'src/replication/raft/golden.test.ts': {
     'wrong-quorum': /golden election/,
     'quorum-of-the-new-only': /golden configuration/,

@@ -46,6 +46,20 @@ export const handoverPlants: readonly Plant[] = [
     find: 'grants.modes |= 1 << mode',
     replace: '',
   }),
+  {
+    name: 'many-locks-unvalidated',
+    breaks: 'A large commit overwrites the rows whose locks it has lost.',
+    edits: [
+      {
+        file: 'transaction/partitions/locks/validate-locks.ts',
+        find: "probe('manyLocksValidated')",
+        replace: 'return;',
+      },
+    ],
+    wishes: {},
+    simulation: 'large-transactions',
+    guards: /^lost-write: backfills/,
+  },
   large('backlog-is-outage', 'A request fails while the new leader applies a large commit.', /once elected/, {
     file: 'transaction/partitions/leases.ts',
     find: 'local?.isBacklogged',

@@ -119,7 +119,8 @@ export class LocalIndexes {
     key.u8(indexState)
     key.u8(replicas)
     key.u32(id)
-    await this.#queue.put([key.copy()], [state])
+    // A damaged index is marked before its block is dropped.
+    await this.#queue.put([key.copy()], [state], state === building)
     if (state === noBytes) this.#stored.delete(id)
     else this.#stored.set(id, { replicas, built: state === built })
   }

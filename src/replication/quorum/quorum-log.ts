@@ -34,7 +34,7 @@ export class QuorumLog {
   }
 
   /** Call it for one write set at a time. Throws disk_full or data_corrupted, and then writes nothing. */
-  async commit(set: WriteSetBuilder): Promise<void> {
+  async commit(set: WriteSetBuilder, isRepair: boolean): Promise<void> {
     const log = this.#log
     const engine = this.#engine
     const index = this.#index + 1
@@ -42,7 +42,7 @@ export class QuorumLog {
     if (engine.stalled) await engine.unstalled()
     if (log !== undefined) {
       for (let room = log.makeRoom(payload.length); room; room = log.makeRoom(payload.length)) await room
-      const refusal = log.full ? diskFull() : engine.damage()
+      const refusal = log.full ? diskFull() : isRepair ? undefined : engine.damage()
       if (refusal !== undefined) throw refusal
       await new Promise<void>((durable) => log.append({ stream, index, term: 1, transactionId: 0, payload }, durable))
     }

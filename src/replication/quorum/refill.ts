@@ -69,10 +69,12 @@ async function refill(
     // The queue writes a copy, where it would skip the same array.
     await replica.queue.push({
       keys: readable,
+      isRepair: true,
       run: (changes) => changes.forEach((change) => void (change.after = new Uint8Array(change.after))),
     })
     await replica.queue.push({
       keys: lost.map(({ key }) => key),
+      isRepair: true,
       blind: true,
       run: (changes) => changes.forEach((change, i) => void (change.after = lost[i].record)),
     })
@@ -90,6 +92,7 @@ async function refill(
   })
   await replica.queue.push({
     keys: revived.map(({ key }) => key),
+    isRepair: true,
     run(changes) {
       for (const [i, change] of changes.entries())
         if (sameBytes(change.after, revived[i].record)) change.after = noBytes

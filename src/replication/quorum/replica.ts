@@ -247,6 +247,7 @@ export class QuorumReplica implements LocalStore {
       await this.queue.push({
         keys: [stateKey(ringState, replicas), stateKey(rangeState, replicas)],
         blind: true,
+        isRepair: true,
         run: (changes) => {
           const { ring, states } = this.keyspaces.get(replicas)!
           changes[0].after = ring.encode()

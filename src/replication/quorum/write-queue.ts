@@ -22,6 +22,8 @@ export interface Step<T> {
   readonly keys?: readonly Uint8Array[]
   /** The stored values are unreadable or irrelevant, and count as absent. */
   readonly blind?: boolean
+  /** Its batch is written even while damage stalls compaction, since a repair ends that stall. */
+  readonly isRepair?: boolean
   /** Runs synchronously, and must throw before it changes anything. `changes[i]` belongs to `keys[i]`. */
   run(changes: readonly Change[]): T
   /** Runs when the batch is durable. It ends the batch, so later steps see its effect. */
@@ -76,9 +78,10 @@ export class WriteQueue {
   }
 
   /** Sets keys whose old values do not matter. */
-  put(keys: readonly Uint8Array[], values: readonly Uint8Array[]): Promise<void> {
+  put(keys: readonly Uint8Array[], values: readonly Uint8Array[], isRepair = false): Promise<void> {
     return this.push({
       keys,
+      isRepair,
       run: (changes) => changes.forEach((change, i) => void (change.after = values[i] ?? noBytes)),
     })
   }
@@ -154,7 +157,8 @@ export class WriteQueue {
         else set.put(change.key, change.after)
         this.#hooks.derive(change, set)
       }
-      if (set.count > 0) await this.#log.commit(set)
+      const isRepair = done.some(({ step }) => step.isRepair)
+      if (set.count > 0) await this.#log.commit(set, isRepair)
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       for (const { reject } of done) reject(error)

@@ -94,6 +94,23 @@ test('a quorum replica keeps the rows of a damaged block that its cache still se
   assert.equal((await Promise.all([stored(), cluster.advance('1s')]))[0].length, rows)
 })
 
+test('a quorum replica repairs its rows and indexes while the damage refuses other writes', async () => {
+  const { cluster, disks } = await start(3, 2)
+  await using _ = cluster
+  await load(cluster, 'with (replication = quorum); create index on t (pad)')
+  await cluster.advance('25s')
+  const { engine } = cluster.opened(2).opened
+  engine.damage = () => (damaged(cluster, 2) > 0 ? new DbError('data_corrupted', 'level 0 is full') : undefined)
+  await flip(cluster, 2, disks.get('node2')!, 2_000)
+  await cluster.connect(1).query('select lattice_scrub()')
+  await cluster.advance('15s')
+  assert.equal(damaged(cluster, 2), 0)
+  const { replica } = cluster.opened(2).quorum.node
+  const stored = [rowSpace, indexSpace].map((space) => firstEntries(replica, spaceSpan(space), 2 * rows, undefined))
+  await cluster.advance('1s')
+  for (const entries of stored) assert.equal((await entries).length, rows)
+})
+
 /** Appends the change that another cluster's bridge would. */
 async function publish(cluster: SimCluster, id: number): Promise<void> {
   const change = { op: 'insert', table: 'target', key: { id }, row: { id }, origin: 'elsewhere', commit: 1 }

@@ -49,6 +49,14 @@ export const repairPlants: readonly Plant[] = [
     'one',
   ),
   repairPlant(
+    'refill-refused-by-damage',
+    'the damage that stops writes also stops its repair',
+    /refuses other writes/,
+    'replication/quorum/quorum-log.ts',
+    'isRepair ? undefined : ',
+    '',
+  ),
+  repairPlant(
     'repair-skips-refill',
     'a quorum replica drops a block without restoring its rows',
     /damaged quorum/,

@@ -134,3 +134,13 @@ for (const fault of ['stalls', 'vanishes'])
       await Promise.all([first, write()])
       cluster.disk(sick).resume()
     })
+
+test('a failed voter is removed', async () => {
+  await using cluster = await ledByFirst()
+  const [replica] = hostOf(cluster, 1).replicas.values()
+  const { changes } = cluster.opened(1).opened.controller
+  await cluster.vanish(3)
+  const removal = changes.run({ kind: 'replicas', partition: replica.partition.id, remove: 3 })
+  await Promise.all([removal, cluster.advance('200ms')])
+  assert.deepEqual(replica.voterNodes(), [1, 2])
+})

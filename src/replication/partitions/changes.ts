@@ -202,7 +202,8 @@ export class Changes {
     const { lastIndex } = raft
     const isWorking = (node: number): boolean => liveness.hears(node) && health.ailmentOf(node) !== 'stalled disk'
     const majorityHas = (index: number): boolean => {
-      const current = raft.progress().filter((one) => voters.includes(one.replica) && one.match >= index)
+      const all = [...raft.progress(), { replica: replica.id, match: replica.durableIndex }]
+      const current = all.filter((one) => voters.includes(one.replica) && one.match >= index)
       return 2 * current.filter((one) => isWorking(nodeOfReplica(one.replica))).length > voters.length
     }
     await until(this.#host, replica, () => majorityHas(lastIndex) || !majorityHas(0), configurationMs)

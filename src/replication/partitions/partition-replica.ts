@@ -242,6 +242,11 @@ export class PartitionReplica {
     return nodesOf([...voters, ...outgoing])
   }
 
+  /** The last entry that this node has stored. */
+  get durableIndex(): number {
+    return this.#durable
+  }
+
   /** The node that leads as far as is known here; 0 when unknown. */
   get leaderNode(): number {
     return nodeOfReplica(this.raft.leader)

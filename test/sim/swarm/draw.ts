@@ -151,6 +151,7 @@ export function draw(random: SimRandom, wishes: Wishes): Plan {
       ...drawClusterKnobs(random.fork('knobs')),
       ...(nodes.delayMicros![1] > 10_000 && fullPages),
       ...(sharesLogs && eagerSharing),
+      ...(sharesLogs && chance('small shared log', 0.2) && { sharedLogBytes: 512 }),
     },
   }
 }

@@ -5,6 +5,7 @@ import { run } from 'node:test'
 import type { TestEvent } from 'node:test/reporters'
 import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
+import { scaled } from '../scale.ts'
 import { idleCoreMeter } from './idle-cores.ts'
 import { testEnvironment, testFlags } from './process.ts'
 import type { Report } from './report.ts'
@@ -25,8 +26,8 @@ export interface RunOptions {
 }
 
 const batchFile = join(import.meta.dirname, 'batch.ts')
-/** Makes a hanging test fail by name. It covers a whole file, and the longest takes five minutes on a busy machine. */
-const timeout = 1_200_000
+/** Makes a hanging test fail by name. It covers a whole file, and the longest takes five minutes, or an hour at full size. */
+const timeout = scaled(20, 120) * 60_000
 
 const idleCheckMs = 2_000
 const minIdleCores = 0.6

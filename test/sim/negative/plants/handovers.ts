@@ -6,6 +6,7 @@ const plant = guardedBy('test/sim/handovers.test.ts')
 const retaking = guardedBy('test/sim/transactions/retaken-locks.test.ts')
 const late = guardedBy('test/sim/transactions/late-lock-requests.test.ts')
 const large = guardedBy('test/sim/transactions/large-changes.test.ts')
+const staleNames = guardedBy('test/sim/transactions/stale-lock-names.test.ts')
 const rowLocks = 'transaction/partitions/locks/row-locks.ts'
 const handover = 'transaction/partitions/locks/lock-handover.ts'
 const replica = 'replication/partitions/partition-replica.ts'
@@ -24,6 +25,11 @@ export const handoverPlants: readonly Plant[] = [
   plant('removal-leaves-no-majority', 'A healthy voter is removed while another has failed.', /healthy voter/, {
     file: 'replication/partitions/changes.ts',
     find: 'await this.#requireMajority(replica, next)',
+    replace: ';',
+  }),
+  staleNames('lock-on-former-table', 'LOCK TABLE locks a table that has lost the name.', /has the name now/, {
+    file: 'sql/commands/transaction-commands.ts',
+    find: 'yield* catchUpWith(session, descriptor)',
     replace: ';',
   }),
   plant('proposal-outlives-snapshot', 'A proposal stays in flight after a snapshot.', /snapshot replaces/, {

@@ -26,7 +26,7 @@ export interface RunOptions {
 }
 
 const batchFile = join(import.meta.dirname, 'batch.ts')
-/** Makes a hanging test fail by name. It covers a whole file, and the longest takes five minutes, or an hour at full size. */
+/** Makes a hanging test fail by name. It covers a whole file, and the longest takes five minutes in CI and far more at full size. */
 const timeout = scaled(20, 120) * 60_000
 
 const idleCheckMs = 2_000

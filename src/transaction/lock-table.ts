@@ -46,7 +46,7 @@ export class LockOwner {
   waiting: LockWait | undefined
   /** A wait for another node's answer. */
   remote: { abort(error: DbError): void; readonly forLock: boolean } | undefined
-  /** In a cluster, where DDL may have passed this node by: what to wait for before a weak lock of the table counts. */
+  /** In a cluster, where DDL may have passed this node by: what to wait for before a lock of the table counts. */
   admission: ((table: string, mode: number) => Promise<void> | undefined) | undefined
 
   /** Limits the buffered writes of its transactions. */

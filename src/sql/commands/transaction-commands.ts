@@ -1,12 +1,11 @@
 /** BEGIN, COMMIT, ROLLBACK, savepoints, SET CONSTRAINTS, LOCK TABLE. */
 
 import { DbError, END, requireOrderingThread, type Step, WAIT } from '../../base/index.ts'
-import { type Isolation, share } from '../../transaction/index.ts'
+import type { Isolation } from '../../transaction/index.ts'
 import { readOnlyStandby } from '../../transaction/store.ts'
 import { ParameterTypes } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { Catalog } from '../catalog/catalog.ts'
-import { descriptorKey } from '../catalog/catalog-store.ts'
 import type { Constraint, Deferrable, RelationDescriptor } from '../catalog/descriptors.ts'
 import { immediateKeyHint } from '../catalog/index-traits.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
@@ -29,7 +28,7 @@ import type {
 import { Cursor } from '../session/portals/cursor.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
 import { releaseSavepoint } from '../session/transaction/savepoints.ts'
-import { catchUpWith, lockTable } from '../session/transaction/table-locks.ts'
+import { lockTable } from '../session/transaction/table-locks.ts'
 
 export const transactionCommands: CommandTable = {
   TransactionStmt: { transactional: 'itself', writes: false, run: runTransaction },
@@ -277,9 +276,6 @@ function* lockTables(session: StatementContext, node: any): Command {
       if (!session.rights.mayWith(relation, right)) throw denied(relation)
       for (const table of [relation, ...lockedWith(catalog, relation, name.inh, right)])
         yield* lockNamed(session, table, node.mode - 1, !node.nowait)
-      // A node that was cut off may have missed the DDL that took the name from this table.
-      const descriptor = descriptorKey(session.databaseOid, 'relation', relation.oid, 0)
-      if (node.mode - 1 >= share) yield* catchUpWith(session, descriptor)
     }
   }
   return { tag: 'LOCK TABLE' }

@@ -379,6 +379,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       if (step !== ROW) return step
       // Weak modes do not conflict with each other, so only strong ones are taken on every node.
       if (mode <= rowExclusive) return wait ? this.#admit(table, mode) : ROW
+      if (this.#admit(table, mode) === WAIT) return WAIT
     }
     let lock = this.#strongLocks?.get(name)
     if (lock === undefined) {

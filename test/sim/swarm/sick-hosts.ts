@@ -75,7 +75,7 @@ export class SickHosts {
     const waiting = new Set(isChecked ? others : [])
     for (const node of waiting) void this.#write(node).then(() => waiting.delete(node))
     await Promise.all([nodes.until(() => waiting.size === 0, limitMs), nodes.sleep(this.#random.between(300, limitMs))])
-    // The `merge` fault may have crashed a second node, which leaves no majority of three replicas.
+    // The `merge` fault may have crashed a second node, which leaves no majority, or begins a second election.
     if (processes.some((io) => io.dead)) waiting.clear()
     for (const { id, leaving } of waiting) {
       const message = `a write through node ${id} did not commit within ${limitMs} ms of node ${sick.id}'s fault, at ${nodes.world.nowMicros / 1000} ms`

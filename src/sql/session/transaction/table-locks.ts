@@ -1,6 +1,6 @@
 /** Table locks for commands that run as generators. */
 import { type Step, type Timestamp, WAIT } from '../../../base/index.ts'
-import { forUpdate, share, shareUpdateExclusive } from '../../../transaction/index.ts'
+import { forUpdate, rowExclusive, share, shareUpdateExclusive } from '../../../transaction/index.ts'
 import { nameKey } from '../../catalog/catalog-store.ts'
 import { fenceKey } from '../../catalog/schema-fence.ts'
 import { awaited } from '../../execute/awaited.ts'
@@ -9,6 +9,7 @@ import { lock } from '../../execute/modify/row-locks.ts'
 import { forEachPrefetched } from '../../execute/prefetch.ts'
 import type { StatementContext } from '../contexts.ts'
 import { sessionOf } from '../session-lookup.ts'
+import { blocksWriters } from './locked-tables.ts'
 
 /** Asks the transaction for a lock until it has it. */
 export function* granted(session: StatementContext, ask: () => Step): Generator<Step, void, void> {
@@ -26,11 +27,17 @@ export function* lockTable(
   wait = true,
 ): Generator<Step, void, void> {
   const tx = session.transaction()
+  const wasHeld = mode >= share && blocksWriters(session.block.open(), oid)
   if (wait && (mode > share || mode === shareUpdateExclusive)) yield* takeTurns(session, [oid])
   yield* granted(session, () => tx.lockTable(String(oid), mode, wait))
+  // Asking for a held lock waits only for the catalog lease, which NOWAIT skips and a long wait can outlast.
+  if (!wait || mode > rowExclusive) yield* granted(session, () => tx.lockTable(String(oid), mode))
   // A single command validates what it scans by itself. Later statements rely on the lock alone.
-  const relation = mode >= share && session.block.outlastsCommand ? session.catalog.relation(oid) : undefined
-  if (relation?.storage && !sessionOf(session.types).database.cluster?.isLost(fenceKey(relation.storage)))
+  const { cluster } = sessionOf(session.types).database
+  if (cluster === undefined || mode < share || !session.block.outlastsCommand) return
+  session.block.lockedTables.note(oid, wasHeld)
+  const relation = session.catalog.relation(oid)
+  if (relation?.storage && !cluster.isLost(fenceKey(relation.storage)))
     yield* granted(session, () => tx.lockTable(String(oid), mode, wait, relation.storage))
 }
 

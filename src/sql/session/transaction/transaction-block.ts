@@ -8,6 +8,7 @@ import { primaryKeyViolation } from '../../execute/constraints/staged-keys.ts'
 import type { TransactionParticipant } from '../../execute/participant.ts'
 import type { CommandContext } from '../contexts.ts'
 import { microsTo2000 } from '../type-context.ts'
+import { LockedTables } from './locked-tables.ts'
 import { rollBackToSavepoint, type Savepoint, takeSavepoint } from './savepoints.ts'
 
 export class TransactionBlock {
@@ -30,6 +31,7 @@ export class TransactionBlock {
   sequenceRecord: Promise<void> | undefined
   /** The newest timestamp that the session has read or committed at. It reads nothing older. */
   newestSeen = 0
+  readonly lockedTables: LockedTables
   readonly #session: CommandContext
   readonly #usage: DatabaseUsage
   /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
@@ -38,6 +40,7 @@ export class TransactionBlock {
 
   constructor(session: CommandContext) {
     this.#session = session
+    this.lockedTables = new LockedTables(() => session.database.catalog(session.databaseOid))
     this.#usage = session.database.service(UsageCounters).of(session.databaseOid)
   }
 
@@ -85,6 +88,7 @@ export class TransactionBlock {
     if (session.temporarySchema !== 0 && session.database.modules.endTemporaryTables(session) === WAIT) return WAIT
     if (session.catalogWriter.mergeIndexAdditions(session) === WAIT) return WAIT
     if (session.advisory.confirm(tx) === WAIT) return WAIT
+    this.lockedTables.confirm(tx)
     session.replay.checkCommit(tx)
     const record = this.sequenceRecord
     this.sequenceRecord = undefined
@@ -164,6 +168,7 @@ export class TransactionBlock {
     this.failed = false
     if (this.savepoints.length > 0) this.savepoints = []
     session.deferred.clear()
+    this.lockedTables.clear()
     session.catalogWriter.end(committed, logged)
     this.nextIsolation = undefined
     this.nextReadOnly = undefined

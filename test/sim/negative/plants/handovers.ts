@@ -28,8 +28,13 @@ export const handoverPlants: readonly Plant[] = [
     replace: ';',
   }),
   staleNames('lock-on-former-table', 'LOCK TABLE locks a table that has lost the name.', /has the name now/, {
-    file: 'sql/commands/transaction-commands.ts',
-    find: 'yield* catchUpWith(session, descriptor)',
+    file: 'transaction/partitions/cluster-transaction.ts',
+    find: 'if (this.#admit(table, mode) === WAIT) return WAIT',
+    replace: ';',
+  }),
+  staleNames('migration-passes-lock', 'A lock’s holder commits after its table was replaced.', /loses no row/, {
+    file: 'sql/session/transaction/transaction-block.ts',
+    find: 'this.lockedTables.confirm(tx)',
     replace: ';',
   }),
   plant('proposal-outlives-snapshot', 'A proposal stays in flight after a snapshot.', /snapshot replaces/, {

@@ -182,3 +182,13 @@ test('ST_MakeValid repairs random rings as PostGIS does', { skip: !hasPostgis &&
     assert.deepEqual(actual.rows, expected.rows, `SEED=${seed} ${shape}`)
   }
 })
+
+test('ST_MakeValid keeps a collapsed ring as a point, unless it is a vertex of the result', async () => {
+  await using db = await open(':memory:')
+  await db.query('create extension postgis')
+  const sql = 'select st_astext(geom) from st_dump(st_makevalid($1::text::geometry)) where st_dimension(geom) = 0'
+  const pointsOf = async (at: string) =>
+    (await db.query(sql, [`POLYGON((0 0,4 4,4 0,0 4,0 0),(${Array(4).fill(at)}))`])).rows
+  assert.deepEqual(await pointsOf('4 3'), [{ st_astext: 'POINT(4 3)' }])
+  for (const vertex of ['4 4', '2 2']) assert.deepEqual(await pointsOf(vertex), [])
+})

@@ -5,7 +5,7 @@
 import { fromParts, type Geometry, Kind } from '../../types/spatial/geometry.ts'
 import { collect, membersOf, toMulti } from './editors.ts'
 import { jsts } from './libraries.ts'
-import { construct, invalidityOf, relates } from './planar.ts'
+import { construct, invalidityOf } from './planar.ts'
 
 const isCollapsed = ({ xy }: Geometry): boolean => xy.every((n, i) => n === xy[i % 2])
 
@@ -31,8 +31,13 @@ function facesOf(edges: Geometry): readonly Geometry[] {
   }).parts
 }
 
-function areasAndLines(rings: readonly Geometry[]): (readonly Geometry[])[] {
-  const edges = unionOf(rings)
+function verticesOf(shape: Geometry): string[] {
+  return shape
+    .paths()
+    .flatMap(({ xy }) => Array.from({ length: xy.length / 2 }, (_, i) => xy.slice(2 * i, 2 * i + 2).join()))
+}
+
+function areasAndLines(edges: Geometry): (readonly Geometry[])[] {
   const sides = new Map<string, Geometry[]>()
   for (const face of facesOf(edges))
     for (const segment of segmentsOf(face)) sides.set(segment, [...(sides.get(segment) ?? []), face])
@@ -59,14 +64,13 @@ export function makeValid(geometry: Geometry): Geometry {
   const lines = paths.filter((path) => !isCollapsed(path))
   let points = paths.filter(isCollapsed).map((path) => path.vertex(0, srid))
   const isPolygonal = kind === Kind.polygon || kind === Kind.multiPolygon
-  const hasArea = isPolygonal && lines.length > 0
+  const edges = isPolygonal && lines.length > 0 ? unionOf(lines) : undefined
   if (isPolygonal && points.length > 1) points = [...membersOf(unionOf(points))]
-  if (hasArea) points = points.filter((point) => !relates('intersects', collect(lines), point))
+  const vertices = new Set(edges && verticesOf(edges))
+  points = points.filter(({ xy }) => !vertices.has(xy.join()))
   const joined = (members: readonly Geometry[]): Geometry[] => (members.length > 1 ? [collect(members)] : [...members])
   const [result] = joined(
-    [...(hasArea ? areasAndLines(lines) : [lines.flatMap((line) => membersOf(unionOf([line])))]), points].flatMap(
-      joined,
-    ),
+    [...(edges ? areasAndLines(edges) : [lines.flatMap((line) => membersOf(unionOf([line])))]), points].flatMap(joined),
   )
   return kind > Kind.polygon ? toMulti(result) : result
 }

@@ -65,7 +65,7 @@ export class PreparedRuns {
       .some((word) => this.#unbounded.has(word))
     const other = () => (isUnbounded ? [...own] : otherValues(own, random))
     for (const values of own.length === 0 ? [[], []] : [other(), [...own], other()]) {
-      await this.#client.query(begin)
+      await this.#client.query(sql.includes('random(') ? `${begin}; select setseed(0)` : begin)
       const lines = await this.#execute({ name, text, values }).catch(errorLines)
       await this.#client.query(undo)
       this.outcomes.push([text, JSON.stringify(values), '--', ...lines].join('\n'))

@@ -32,10 +32,14 @@ export async function connected<T>(config: pg.ClientConfig, work: (client: pg.Cl
   }
 }
 
-/** Hides the values of now() and gen_random_uuid(). */
+/** Hides the values of now(), gen_random_uuid() and uuidv7(). */
 export function withoutChance(text: string): string {
-  return text.replaceAll(/\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d\.\d+|[\da-f]{8}-[\da-f]{4}-4[\da-f-]{21}/g, '?')
+  return text.replaceAll(/\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d\.\d+|[\da-f]{8}-[\da-f]{4}-[47][\da-f-]{21}/g, '?')
 }
+
+/** Transaction ids come from the clock. The scripts keep them as xid or xid8, or in a bigint column `tx`. */
+const holdsTransactionIds = ({ name, dataTypeID }: pg.FieldDef): boolean =>
+  dataTypeID === 28 || dataTypeID === 5069 || name === 'tx'
 
 const readableTables = `select oid::regclass::text as name from pg_class where relkind = 'r' and oid >= 16384
   and has_table_privilege(oid, 'select') and has_schema_privilege(relnamespace, 'usage') order by 1`
@@ -45,7 +49,8 @@ export async function tableContents(client: pg.Client, among = (_: string) => tr
   const contents: string[] = []
   for (const { name } of (await client.query(readableTables)).rows) {
     if (!among(name)) continue
-    const { rows } = await client.query({ text: `select * from only ${name}`, rowMode: 'array' })
+    const { rows, fields } = await client.query({ text: `select * from only ${name}`, rowMode: 'array' })
+    for (const [i, field] of fields.entries()) if (holdsTransactionIds(field)) for (const row of rows) row[i] &&= '?'
     contents.push([`table ${name}`, ...rows.map((row) => withoutChance(JSON.stringify(row))).sort()].join('\n'))
   }
   return contents

@@ -17,7 +17,6 @@ const resume = '--resume "$CHECKPOINT"'
 
 /** Shell commands by name. */
 const parts = new Map([
-  ['groups', `node test/run.ts ${resume} ${groupNames.join(' ')}`],
   ['threads-standalone', `THREADS=2 node test/run.ts ${resume} threads`],
   ['threads-follower', `THREADS=2 GATEWAY=follower node test/run.ts ${resume} threads`],
   ['threads-faults', 'THREADS=2 NODES=3 FAULTS=3 node test/run.ts test/cluster/checkers.test.ts'],
@@ -30,6 +29,8 @@ const parts = new Map([
 for (const name of Object.keys(simulations) as SimulationName[])
   if (!fullRunShares.has(name))
     parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
+// Last, because a correction for any other part would repeat it.
+parts.set('groups', `node test/run.ts ${resume} ${groupNames.join(' ')}`)
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' } } })
 const chosen = (positionals.length > 0 ? positionals : ['']).flatMap((word) => {
@@ -55,9 +56,14 @@ function recordOf(...excluded: string[]): string {
   return folder
 }
 
-const [ofTree, ofCode] = [recordOf(), recordOf('bench', '*.md')]
-/** Plants and simulations check only the code, so a change to the manual or the benchmarks does not repeat them. */
-const markOf = (name: string): string => join(/^(plants|searches|sim)/.test(name) ? ofCode : ofTree, name)
+/** A change to files that cannot affect a part does not repeat it. The first match counts. */
+const records: readonly [parts: RegExp, folder: string][] = [
+  [/^sim/, recordOf('bench', '*.md', '*.test.ts', '*/expected-failures.tsv', 'test/sim/negative/plants')],
+  [/^searches/, recordOf('bench', '*.md', '*.test.ts', '*/expected-failures.tsv')],
+  [/^plants/, recordOf('bench', '*.md')],
+  [/^/, recordOf()],
+]
+const markOf = (name: string): string => join(records.find(([names]) => names.test(name))![1], name)
 const hasPassed = (name: string): boolean => existsSync(markOf(name))
 
 if (!values.list) {

@@ -185,6 +185,14 @@ export function batchesOf(files: readonly string[], group?: string): string[][] 
 
 /** Rough durations in seconds. The first match counts. */
 const estimates: readonly [files: RegExp, seconds: number][] = [
+  ...scaled<[RegExp, number][]>(
+    [],
+    [
+      [/\/(knobs\/cached-plans|modes\/histories)\.test/, 3000],
+      [/\/(knobs\/scripts|pack\/pack|recovery\/mode-changes)\.test/, 1000],
+      [/\/(knobs\/fuzzer|engines\/scripts|import-large|import-random|applications)\.test/, 400],
+    ],
+  ),
   [/^test\/pack\//, 100],
   [/\/(sdk|console|sql\/scripts\/scripts)\.test/, 60],
   [/\/(kafka|rabbitmq|applications|form|faults|processes|quorum-disks|diagnostics|balancing|tiers)\.test/, 35],

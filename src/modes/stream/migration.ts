@@ -22,7 +22,7 @@ import { RowWriter, type Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { DdlContext } from '../../sql/session/contexts.ts'
 import { asOwner } from '../../sql/session/restricted.ts'
 import type { Value } from '../../sql/types/type.ts'
-import { share } from '../../transaction/index.ts'
+import { shareRowExclusive } from '../../transaction/index.ts'
 import { Publisher } from '../replicate/publisher.ts'
 import { baselineOf, convertBaseline, foundBaseline } from './baselines.ts'
 import { type HistoryEntry, withHistory } from './column-history.ts'
@@ -170,15 +170,9 @@ export function* convertVersions(
       }
     })
   }
-  // Renaming a label takes no lock that excludes writers, and most tables need none.
-  let isAffected = false
-  const findsCells = (state: RowState): boolean => {
-    isAffected ||= hasCells(state)
-    return false
-  }
-  if (change.convert !== undefined) yield* updateStates(session, table, converted, findsCells)
-  if (isAffected) {
-    yield* lockRelation(session, descriptor.oid, share)
+  if (change.convert !== undefined) {
+    // Renaming a label has taken no lock yet, and a write during the scan would fail its commit.
+    if (change.kind === 'label renamed') yield* lockRelation(session, descriptor.oid, shareRowExclusive)
     yield* asOwner(session, descriptor.owner, () => updateStates(session, table, converted))
   }
   const entries = columns.map(

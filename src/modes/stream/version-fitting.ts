@@ -95,11 +95,12 @@ export function fitCells(table: StreamTable, cells: Cells): void {
     const own = columnForm(table.header, name)
     const isShown = own !== undefined && cell.form === undefined
     if (isShown) continue
-    if ((cell.drops ?? 0) < table.dropsOf(name)) cells.delete(name)
-    else if (own === undefined || !sameForm(own, cell.form!)) continue
-    // This peer's migration decides the value of a cell that nobody has set.
-    else if (cell.source === 'unset') cells.delete(name)
-    else if (canHold(table, name, cell.text)) cells.set(name, { ...cell, form: undefined, drops: undefined })
+    const laterDrops = (cell.drops ?? 0) - table.dropsOf(name)
+    const fits = own !== undefined && sameForm(own, cell.form!)
+    if (laterDrops < 0) cells.delete(name)
+    // This peer's migrations decide the value of a cell that nobody has set, from the column's first form on.
+    else if (cell.source === 'unset' && own !== undefined && (fits || laterDrops === 0)) cells.delete(name)
+    else if (fits && canHold(table, name, cell.text)) cells.set(name, { ...cell, form: undefined, drops: undefined })
   }
 }
 

@@ -37,7 +37,7 @@ export const modeMigrationPlants: readonly Plant[] = [
   ]),
   bug('conflicts-unconverted', 'A row with a conflict ignores USING.', sites, [
     'modes/stream/migration.ts',
-    'if (isAffected)',
+    'if (change.convert !== undefined)',
     'if (false)',
   ]),
   bug('forms-without-revisions', 'Peers mix the values from before and after a conversion within one type.', sites, [

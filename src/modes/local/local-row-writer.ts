@@ -27,7 +27,7 @@ import { fillCounter } from '../counters.ts'
 import { hasSpellings, keySpellings } from './key-spellings.ts'
 import { requireLocal } from './local-session.ts'
 import { isMerging, keyColumn, memberName, mergeKind, registerGroups } from './local-table.ts'
-import type { LocalWrite } from './local-writes.ts'
+import { type LocalWrite, type RowLayout, valuesAs } from './local-writes.ts'
 import { RowJson } from './row-json.ts'
 import { type FoundRow, rowsByKey } from './row-source.ts'
 
@@ -49,8 +49,8 @@ export class LocalRowWriter extends RowWriter {
   /** The first row of the last lookup. */
   #found: FoundRow | undefined
   #spelled: boolean | undefined
-  #json: RowJson | undefined
-  /** Identifies the session that `#json` serves. */
+  #layout: RowLayout | undefined
+  /** Identifies the session that `#layout` serves. */
   #jsonTypes: Execution['types'] | undefined
   /** Keys of the running statement that may be taken, and the execution that looks them up. */
   #given: string[] = []
@@ -124,7 +124,7 @@ export class LocalRowWriter extends RowWriter {
     const local = requireLocal(x)
     local.checkReading(x.tx, this.#table)
     const own = yield* this.#ownWrite(x, decoder.decode(key))
-    return own === undefined ? this.#rows(x).values(this.#found!) : [...own.values!]
+    return own === undefined ? this.#rows(x).values(this.#found!) : [...valuesAs(this.#rows(x), own)!]
   }
 
   override *insert(x: Execution, values: readonly Value[], key: Uint8Array): Generator<Step, void, void> {
@@ -204,10 +204,17 @@ export class LocalRowWriter extends RowWriter {
   }
 
   #rows(x: Execution): RowJson {
-    if (this.#jsonTypes !== x.types) this.#json = undefined
-    this.#jsonTypes = x.types
-    this.#json ??= new RowJson(this.options.access.descriptor, x.types, this.#key)
-    return this.#json
+    return this.#layoutOf(x).json
+  }
+
+  #layoutOf({ types }: Execution): RowLayout {
+    if (this.#jsonTypes !== types) this.#layout = undefined
+    this.#jsonTypes = types
+    this.#layout ??= {
+      serializer: this.#serializer,
+      json: new RowJson(this.options.access.descriptor, types, this.#key),
+    }
+    return this.#layout
   }
 
   #write(x: Execution, key: string, values: readonly Value[] | undefined, what: Uint8Array | RowStep): void {
@@ -218,7 +225,7 @@ export class LocalRowWriter extends RowWriter {
       key,
       statement: x.tx.statement,
       position: writes.length,
-      serializer: this.#serializer,
+      layout: this.#layoutOf(x),
       values: values && [...values],
       what,
       isConditional: this.#looksUp,

@@ -16,7 +16,7 @@ import type { LocalSession } from './local-session.ts'
 import { requireLocal } from './local-session.ts'
 import { isContinuousView, isMerging } from './local-table.ts'
 import type { OpenTable } from './local-tables.ts'
-import type { LocalWrites } from './local-writes.ts'
+import { type LocalWrite, type LocalWrites, valuesAs } from './local-writes.ts'
 import { RowJson } from './row-json.ts'
 import { eventPages, type FoundRow, groupPages, mergedPages, type RowPages, rowsByKey } from './row-source.ts'
 
@@ -56,7 +56,7 @@ function storedText(
   }
 }
 
-type ScanRow = FoundRow | { readonly key: string; readonly values: readonly Value[] }
+type ScanRow = FoundRow | LocalWrite
 type ScanPages = () => Promise<ScanRow[] | undefined>
 
 /** Replaces the rows that earlier statements wrote, and appends those of `keys` that no page had. */
@@ -79,7 +79,7 @@ function withOwnRows(
     )
     return wanted.flatMap((key, i): ScanRow | [] => {
       const write = own.get(key)?.at(-1)
-      return (write === undefined ? page?.[i] : write.values && { key, values: write.values }) ?? []
+      return (write === undefined ? page?.[i] : write.values && write) ?? []
     })
   }
 }
@@ -209,7 +209,7 @@ export class LocalScan extends Operator {
       if (this.#error !== undefined) throw this.#error.value
       if (this.#at < this.#page.length) {
         const found = this.#page[this.#at++]
-        if ('values' in found) return this.#show(x, found.key, found.values)
+        if ('values' in found) return this.#show(x, found.key, valuesAs(this.#json!, found)!)
         const { key, row } = found
         this.#json!.decode(row, this.#columns, this.#values)
         const own = this.options.key

@@ -8,17 +8,30 @@ import type { Value } from '../../sql/types/type.ts'
 import { rowBytes } from '../../sql/types/value-bytes.ts'
 import { slabOf } from '../../storage/index.ts'
 import { type BufferedWrite, WriteBuffer, type WriteCodec } from '../write-buffer.ts'
+import type { RowJson } from './row-json.ts'
+
+/** The codecs of the table as it was defined when a row was written. */
+export interface RowLayout {
+  readonly serializer: RowSerializer
+  readonly json: RowJson
+}
 
 export interface LocalWrite extends BufferedWrite {
   /** The event database. */
   readonly table: string
-  readonly serializer: RowSerializer
+  readonly layout: RowLayout
   /** The new row, by attribute number − 1. Undefined if it is deleted. */
   readonly values: readonly Value[] | undefined
   /** The event's JSON text, or the change to a row of a merging table. */
   readonly what: Uint8Array | RowStep
   /** Its statement has ON CONFLICT, and would act otherwise if the key were taken. */
   readonly isConditional: boolean
+}
+
+/** Returns a written row as `json` reads it. After a migration, that is as it will read the row's event. */
+export function valuesAs(json: RowJson, { key, layout, values }: LocalWrite): readonly Value[] | undefined {
+  if (values === undefined || json.hasColumnsOf(layout.json)) return values
+  return json.values({ key, row: layout.json.encode(values) })
 }
 
 export class LocalWrites extends WriteBuffer<LocalWrite> {
@@ -39,7 +52,7 @@ export class LocalWrites extends WriteBuffer<LocalWrite> {
 
   override clear(): void {
     super.clear()
-    if (this.#codec.serializers.length > 0) this.#codec.serializers.length = 0
+    if (this.#codec.layouts.length > 0) this.#codec.layouts.length = 0
     if (this.merging.size > 0) this.merging.clear()
   }
 }
@@ -49,19 +62,19 @@ const [writeBytes, cellBytes] = [512, 256]
 
 class LocalWriteCodec implements WriteCodec<LocalWrite> {
   /** Those of the spilled writes. */
-  readonly serializers: RowSerializer[] = []
+  readonly layouts: RowLayout[] = []
 
   /** The values are also held encoded, and once more during the commit. */
   heapBytes({ values = [], what }: LocalWrite): number {
     return writeBytes + 3 * rowBytes(values) + (what instanceof Uint8Array ? 0 : cellBytes * values.length)
   }
 
-  encode({ table, key, statement, serializer, isConditional, what, values }: LocalWrite, out: ByteWriter): void {
-    const known = this.serializers.findLastIndex(({ types }) => types === serializer.types)
+  encode({ table, key, statement, layout, isConditional, what, values }: LocalWrite, out: ByteWriter): void {
+    const known = this.layouts.findLastIndex(({ serializer }) => serializer.types === layout.serializer.types)
     out.text(table)
     out.text(key)
     out.varint(statement)
-    out.varint(known < 0 ? this.serializers.push(serializer) - 1 : known)
+    out.varint(known < 0 ? this.layouts.push(layout) - 1 : known)
     out.u8(Number(isConditional))
     out.u8(what instanceof Uint8Array ? stepKinds.length : stepKinds.indexOf(what.kind))
     if (what instanceof Uint8Array) out.block(what)
@@ -71,18 +84,18 @@ class LocalWriteCodec implements WriteCodec<LocalWrite> {
       for (const cells of what.changes) writeCells(cells, out)
     }
     out.u8(Number(values !== undefined))
-    if (values !== undefined) serializer.write(values, out)
+    if (values !== undefined) layout.serializer.write(values, out)
   }
 
   decode(read: ByteReader, position: number): LocalWrite {
     const [table, key, statement] = [read.text(), read.text(), read.varint()]
-    const [serializer, isConditional, what] = [this.serializers[read.varint()], read.flag(), readStep(read)]
+    const [layout, isConditional, what] = [this.layouts[read.varint()], read.flag(), readStep(read)]
     let values: Value[] | undefined
     if (read.flag()) {
-      values = serializer.read(read.bytes, slabOf(read.bytes).view, read.at)
+      values = layout.serializer.read(read.bytes, slabOf(read.bytes).view, read.at)
       read.raw(read.u32())
     }
-    return { table, key, statement, position, serializer, values, what, isConditional }
+    return { table, key, statement, position, layout, values, what, isConditional }
   }
 }
 

@@ -65,6 +65,15 @@ export class RowJson {
     })
   }
 
+  /** Whether no migration of the columns or their types lies between the two. */
+  hasColumnsOf(other: RowJson): boolean {
+    const mine = this.#members
+    const theirs = other.#members
+    for (let i = 0; i < mine.length; i++)
+      if (mine[i]?.column !== theirs[i]?.column || mine[i]?.type !== theirs[i]?.type) return false
+    return mine.length === theirs.length
+  }
+
   /** @param values by attribute number − 1 */
   encode(values: readonly Value[]): Uint8Array {
     return this.#encode(values, this.#members)

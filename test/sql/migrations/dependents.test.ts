@@ -58,3 +58,25 @@ test('an upsert of NULL into a deferrable primary key fails alike on every node'
       { sqlstate: '23502' },
     )
 })
+
+test('a definition with an invalid literal is rejected, except from a dump', async () => {
+  await using db = await open(':memory:')
+  await db.script(`create domain size as int check (value > 0); create type crate as (width size); create table t (n int);
+    create function noop() returns trigger language plpgsql as 'begin return new; end'`)
+  for (const [literal, sqlstate] of [
+    ["'many'::int", '22P02'],
+    ["('(0)'::crate).width", '23514'],
+  ]) {
+    for (const sql of [
+      `create view v as select 1 union select ${literal}`,
+      `create policy p on t using (n in (select ${literal}))`,
+      `create rule r as on insert to t do also delete from t where n = ${literal}`,
+      `create trigger g before insert on t for each row when (new.n = ${literal}) execute function noop()`,
+      `create function f(n int default ${literal}) returns int return n`,
+      `alter table t add check (n > ${literal}) not valid`,
+      `alter table t alter n set default 1 + ${literal}`,
+    ])
+      await assert.rejects(db.query(sql), { sqlstate }, sql)
+    await db.script(`begin; set local check_function_bodies = off; create view v as select ${literal}; rollback`)
+  }
+})

@@ -169,8 +169,14 @@ export function storesAsWritten({ database }: DdlContext): boolean {
   return database.store.versionGate.allows(since.latestDefinitions)
 }
 
-/** Returns a bound tree as a descriptor holds it. */
+/** Returns a bound tree as a descriptor holds it. Throws for an invalid literal, unless a dump is being restored. */
 export function stripped<T extends Expr | Query>(session: DdlContext, tree: T): T {
+  if (session.settings.on('check_function_bodies'))
+    mapTree(tree, (node) => {
+      const e = node as Expr
+      if (e.kind === 'const' && e.text !== undefined && e.at !== undefined) validate(session, e)
+      return node
+    })
   const readable = storesAsWritten(session)
     ? tree
     : mapTree(tree, (node) => ('omitted' in node ? { ...node, omitted: undefined } : node))

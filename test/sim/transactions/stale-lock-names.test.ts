@@ -55,6 +55,21 @@ for (const [mode, migration] of [
     assert.deepEqual([state, await column(locker, 'select id from entry')], ['40001', [1]])
   })
 
+for (const [name, migration] of [
+  ['recent', 'create or replace view recent as select * from entry'],
+  ['entry', 'alter table other inherit entry'],
+])
+  test(`a holder that was cut off does not commit after: ${migration}`, async (t) => {
+    const cluster = await start(t, schema)
+    const [writer, locker] = await sessions(cluster, 1, 3)
+    await locker.query(`begin; lock table ${name} in share mode`)
+    cluster.partition([3], [1, 2])
+    await writer.query(migration)
+    cluster.heal()
+    await cluster.advance('3s')
+    assert.equal(await send(locker, `create table next as table ${name}; commit`).ended, '40001')
+  })
+
 test('a holder commits beside a new index, and after a migration of a table that it had released', async (t) => {
   const cluster = await start(t, schema)
   const [writer, locker] = await sessions(cluster, 1, 3)

@@ -13,7 +13,14 @@ export function blocksWriters(tx: OwnedTransaction, table: number): boolean {
 /** What decides which rows a name leads to. */
 function identityOf(catalog: Catalog, oid: number): string {
   const table = catalog.relation(oid)
-  return JSON.stringify([table?.schema, table?.name, table?.storage, table?.partitioning?.parts])
+  return JSON.stringify([
+    table?.schema,
+    table?.name,
+    table?.storage,
+    table?.partitioning?.parts,
+    table?.heirs,
+    table?.view,
+  ])
 }
 
 export class LockedTables {

@@ -6,7 +6,7 @@
 import type { Node } from '@pgsql/types'
 import { DbError } from '../../base/index.ts'
 import type { Expr } from '../query.ts'
-import { requireDimensions } from '../types/container/array.ts'
+import { requireDimensions, VectorType } from '../types/container/array.ts'
 import * as oid from '../types/oids.ts'
 import { baseType, coerce, tryCoerce } from './coerce.ts'
 import { errorAt, placeOf, typeOf } from './context.ts'
@@ -54,6 +54,7 @@ export function subscript(scope: QueryScope, arg: Expr, steps: readonly any[], a
   const slice = steps.some((s) => s.is_slice)
   const index = (n: Node | undefined) =>
     n === undefined ? undefined : coerce(c, bindExpr(scope, n), oid.int4Oid, -1, 'assignment')
+  const sliceType = t instanceof VectorType ? typeOf(c, t.element).array : container
   // a[2] beside a slice means a[1:2].
   const one: Expr = { kind: 'const', text: '1', type: oid.int4Oid, typmod: -1 }
   const lower = steps.map((s) => (slice && !s.is_slice ? one : index(s.lidx)))
@@ -65,7 +66,7 @@ export function subscript(scope: QueryScope, arg: Expr, steps: readonly any[], a
     upper,
     lower,
     assign,
-    type: assign !== undefined ? arg.type : slice ? container : t.element,
+    type: assign !== undefined ? arg.type : slice ? sliceType : t.element,
     typmod: c.names.catalog.type(arg.type)?.typmod ?? arg.typmod,
   }
 }

@@ -228,3 +228,23 @@ test('the rows of dropped chunks do not keep a NOT NULL column from being added'
   await expect("select from lattice_drop_chunks('t', '2020-02-01'::timestamptz)")
   await expect('alter table t add n int not null; select count(*) from t', '0')
 })
+
+for (const [type, element] of [
+  ['oidvector', 'oid'],
+  ['int2vector', 'smallint'],
+])
+  test(`an index finds an ${type} however it was made`, async (t) => {
+    const { expect } = await start(t)
+    await expect(
+      `create table events (id int primary key, v ${type}) ${merging}; insert into events values (1, '1 2'), (2, '')`,
+    )
+    await expect(`create table t (v ${type}); create index on t (v); insert into t values ('2'); update t set v[-1] = 1;
+      insert into t select v from events; insert into t values ('1 2'), (array[1, 2]::${type}), (trim_array('1 2 3'::${type}, 1))`)
+    for (const [value, count] of [
+      ["'1 2'", '5'],
+      [`array[1, 2]::${type}`, '5'],
+      ["''", '1'],
+    ])
+      await expect(`set enable_seqscan = off; select count(*) from t where v = ${value}`, count)
+    await expect('select pg_typeof(v[1:1]), (v[1:1])[1] from events where id = 1', `${element}[],2`)
+  })

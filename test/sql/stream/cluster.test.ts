@@ -90,3 +90,24 @@ test(
     await shows("select sum(count)::int from stock where status = 'open'", '25900')
   }),
 )
+
+test(
+  'a label is renamed while another node writes the table',
+  sim({ nodes: 3, seeds: 1, broker: true }, async (office) => {
+    const [writer, migrator] = [office.connect(2), office.connect(3)]
+    await writer.script(`create type mood as enum ('label0');
+      create table diary (id int primary key, mood mood default 'label0') with (replication = stream)`)
+    let [written, isDone] = [0, false]
+    async function write() {
+      while (!isDone) await writer.query(`insert into diary values (${++written})`)
+    }
+    async function rename() {
+      for (let i = 0; i < 5; i++)
+        await migrator.script(
+          `begin; alter type mood rename value 'label${i}' to 'label${i + 1}'; select pg_sleep(0.05); commit`,
+        )
+    }
+    await Promise.all([write(), rename().finally(() => (isDone = true))])
+    assert.deepEqual(await rowsOf(migrator)("select count(*)::int from diary where mood = 'label5'"), [`${written}`])
+  }),
+)

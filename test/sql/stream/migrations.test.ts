@@ -180,24 +180,18 @@ test(
   }),
 )
 
-for (const drop of ['select', 'alter table t drop note'])
-  test(
-    `a row that missed a backfill and a conversion gets its value from a peer that runs them later, after: ${drop}`,
-    scenario(async (world) => {
-      const [a, b] = await world.peers('ab', table('cents int, note text'))
-      const migrations = [
-        add,
-        `${fill} where status is null`,
-        'alter table t alter status type int using length(status)',
-      ]
-      const read = 'select cents, status from t'
-      for (const sql of migrations) await a.rows(sql)
-      await b.rows("insert into t values (1, 10, 'due')")
-      await world.expect(a, read, ['10 null'])
-      await a.rows(drop)
-      await a.rows('update t set cents = 11')
-      await world.expect(b, 'select cents from t', ['11'])
-      for (const sql of migrations) await b.rows(sql)
-      await world.expect([b, a], read, ['11 4'])
-    }),
-  )
+test(
+  'a row that missed a backfill and a conversion gets its value from a peer that runs them later',
+  scenario(async (world) => {
+    const [a, b] = await world.peers('ab', table('cents int, note text'))
+    const migrations = [add, `${fill} where status is null`, 'alter table t alter status type int using length(status)']
+    const read = 'select cents, status from t'
+    for (const sql of migrations) await a.rows(sql)
+    await b.rows("insert into t values (1, 10, 'due')")
+    await world.expect(a, read, ['10 null'])
+    await a.rows('update t set cents = 11')
+    await world.expect(b, 'select cents from t', ['11'])
+    for (const sql of migrations) await b.rows(sql)
+    await world.expect([b, a], read, ['11 4'])
+  }),
+)

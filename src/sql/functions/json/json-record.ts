@@ -6,7 +6,7 @@
  * Not here: the other way (json-output.ts).
  */
 import { DbError } from '../../../base/index.ts'
-import { SqlArray } from '../../types/container/array.ts'
+import { asVector, SqlArray, VectorType } from '../../types/container/array.ts'
 import { type CompositeField, CompositeType, requireShape, SqlRecord } from '../../types/container/record.ts'
 import { parseJson } from '../../types/json/json-parser.ts'
 import { formatJsonb, type Jsonb, JsonNull, JsonObject } from '../../types/json/jsonb.ts'
@@ -53,6 +53,7 @@ export function valueFromJson(
     if (!(json instanceof JsonObject)) throw notScalar('cannot call populate_composite on a scalar')
     return rowFromJson({ json, written }, type.fields, before, context)
   }
+  if (type instanceof VectorType) return asVector(arrayFromJson(json, type, typmod, context, written))
   if (type.category === 'A') return arrayFromJson(json, type, typmod, context, written)
   const text = written === undefined ? jsonbText(json) : textOf(written.text, written.node)
   return type.parse(text!, typmod, context)

@@ -6,11 +6,11 @@ import type { Eval } from '../../execute/execution.ts'
 import { concatenated } from '../../functions/extensions/hstore.ts'
 import { setJsonbPath } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
-import { arrayOf, filledItems, requireDimensions, SqlArray } from '../../types/container/array.ts'
+import { arrayOf, asVector, filledItems, requireDimensions, SqlArray } from '../../types/container/array.ts'
 import { type CompositeType, SqlRecord } from '../../types/container/record.ts'
 import { Hstore } from '../../types/extensions/hstore.ts'
 import { JsonObject } from '../../types/json/jsonb.ts'
-import { boxOid, hstoreOid, jsonbOid, pointOid } from '../../types/oids.ts'
+import { boxOid, hstoreOid, int2vectorOid, jsonbOid, oidvectorOid, pointOid } from '../../types/oids.ts'
 import { componentOf } from '../../types/spatial/point-box.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import type { PlanScope } from '../scope.ts'
@@ -342,4 +342,13 @@ function member(v: Value, key: string | number): Value {
   if (typeof key === 'string' && !/^\s*[-+]?\d+$/.test(key)) return null
   const i = Number(key)
   return v[i < 0 ? v.length + i : i] ?? null
+}
+
+/** Array operations make any bounds, but an int2vector or oidvector starts at 0. */
+export function withVectorBounds(expr: Expr, node: Node): Node {
+  if (expr.type !== int2vectorOid && expr.type !== oidvectorOid) return node
+  if (expr.kind !== 'array' && expr.kind !== 'func' && !(expr.kind === 'subscript' && expr.assign)) return node
+  const convert = (value: SqlArray | null): SqlArray | null => value && asVector(value)
+  const constant = node.constant && { constant: { value: convert(node.constant.value) } }
+  return { ...node, ...constant, eval: (x) => convert(node.eval(x)), emit: undefined }
 }

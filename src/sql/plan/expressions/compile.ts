@@ -41,7 +41,14 @@ import type { PlanScope } from '../scope.ts'
 import { virtualValue } from '../virtual-columns.ts'
 import { collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
-import { compileArray, compileField, compileRow, compileSubscript, recordAs } from './compile-composite.ts'
+import {
+  compileArray,
+  compileField,
+  compileRow,
+  compileSubscript,
+  recordAs,
+  withVectorBounds,
+} from './compile-composite.ts'
 import { compileJson } from './compile-json.ts'
 import { buildBoolean, buildCase, buildCoalesce, buildNot, buildNullTest } from './compile-logic.ts'
 import { isFixed, isImmutable } from './constant-folding.ts'
@@ -159,11 +166,12 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
   const { sessionReads } = builder
   if (expr.kind === 'sqlvalue' || expr.kind === 'viatext') builder.sessionReads++
   const parts: Node[] = []
-  const node = buildKind(scope, expr, c, (e) => {
+  const built = buildKind(scope, expr, c, (e) => {
     const part = build(scope, e, c)
     parts.push(part)
     return part
   })
+  const node = withVectorBounds(expr, built)
   if (node.constant !== undefined || node.once || parts.includes(node)) return node
   if (parts.length > 0) c.operations++
   if (parts.some((p) => p.constant === undefined) || !isImmutable(scope, expr))

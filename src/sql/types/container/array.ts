@@ -276,10 +276,9 @@ export class VectorType extends ArrayType {
     return new SqlArray(this.elementType.oid, [items.length], [0], items)
   }
 
-  /** A value that was cast from an array keeps that array's bounds, which do not count. */
+  /** Earlier releases stored values with other bounds, which do not count. */
   override compare(a: SqlArray, b: SqlArray): number {
-    const fromZero = ({ elementOid, items }: SqlArray): SqlArray => new SqlArray(elementOid, [items.length], [0], items)
-    return super.compare(fromZero(a), fromZero(b))
+    return super.compare(asVector(a), asVector(b))
   }
 
   override key(value: SqlArray): string {
@@ -294,8 +293,13 @@ export class VectorType extends ArrayType {
     const value = super.decode(bytes, start, end, client)
     if (client && (value.dimensions.length > 1 || value.items.includes(null)))
       throw new DbError('invalid_binary_representation', `invalid ${this.name} data`)
-    return value.items.length === 0 ? new SqlArray(value.elementOid, [0], [0], []) : value
+    return client || value.items.length === 0 ? asVector(value) : value
   }
+}
+
+/** Gives an array the bounds of an int2vector or oidvector. Index keys include them. */
+export function asVector({ elementOid, items }: SqlArray): SqlArray {
+  return new SqlArray(elementOid, [items.length], [0], items)
 }
 
 export function tooLarge(most: number): DbError {

@@ -13,6 +13,29 @@ function bug(name: string, breaks: string, guard: Guard, ...edits: (readonly [st
 
 export const modeMigrationPlants: readonly Plant[] = [
   bug(
+    'own-rows-unmigrated',
+    "A new column's default misses the transaction's rows in a local table.",
+    { test: 'test/sql/modes/own-writes.test.ts', guards: /local table/ },
+    ['modes/local/local-writes.ts', 'json.hasColumnsOf(layout.json)', 'true'],
+  ),
+  bug('vector-keeps-array-bounds', 'An index misses an oidvector from a local table.', kinds(/an oidvector/), [
+    'sql/functions/json/json-record.ts',
+    'type instanceof VectorType',
+    'false',
+  ]),
+  bug(
+    'unset-cell-hides-backfill',
+    "A peer's later conversion turns a backfilled value into NULL.",
+    { test: 'test/sql/stream/migrations.test.ts', guards: /missed a backfill and a conversion/ },
+    ['modes/stream/version-fitting.ts', '(fits || laterDrops === 0)', 'fits'],
+  ),
+  bug(
+    'label-renamed-without-lock',
+    'Renaming a label fails beside writes to a stream table.',
+    { test: 'test/sql/stream/cluster.test.ts', guards: /label is renamed/ },
+    ['modes/stream/migration.ts', "if (change.kind === 'label renamed')", 'if (false)'],
+  ),
+  bug(
     'dropped-continuous-view-answers',
     'A replaced continuous view shows its old groups after a crash.',
     kinds(/continuous view/),

@@ -29,8 +29,9 @@ const parts = new Map([
 for (const name of Object.keys(simulations) as SimulationName[])
   if (!fullRunShares.has(name))
     parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
-// Last, because a correction for any other part would repeat it.
-parts.set('groups', `node test/run.ts ${resume} ${groupNames.join(' ')}`)
+parts.set('groups', `node test/run.ts ${resume} ${groupNames.filter((name) => name !== 'tidy').join(' ')}`)
+// These read the other tests and the plants.
+parts.set('structure', 'node test/run.ts tidy test/sim/negative/plants.test.ts')
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' } } })
 const chosen = (positionals.length > 0 ? positionals : ['']).flatMap((word) => {
@@ -65,12 +66,16 @@ const records: readonly [parts: RegExp, folder: string][] = [
 ]
 const markOf = (name: string): string => join(records.find(([names]) => names.test(name))![1], name)
 const hasPassed = (name: string): boolean => existsSync(markOf(name))
+/** The runner itself repeats a test file that has changed. */
+const testFilesRecord = recordOf('*.test.ts', '*/expected-failures.tsv', 'test/sim/negative/plants')
+const checkpointOf = (name: string): string =>
+  `${/^(groups|threads)/.test(name) ? join(testFilesRecord, name) : markOf(name)}.checkpoint`
 
 if (!values.list) {
   for (const [name, command] of chosen) {
     if (hasPassed(name)) continue
     console.log(`\n== ${name}`)
-    const env = { ...process.env, TEST_SCALE: 'release', CHECKPOINT: `${markOf(name)}.checkpoint` }
+    const env = { ...process.env, TEST_SCALE: 'release', CHECKPOINT: checkpointOf(name) }
     const began = performance.now()
     if (spawnSync(command, { shell: true, stdio: 'inherit', env }).status !== 0) process.exitCode = 1
     else writeFileSync(markOf(name), `${Math.round((performance.now() - began) / 1000)} s`)

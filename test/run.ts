@@ -6,7 +6,7 @@
  *   node test/run.ts unit       the named groups, or files, which share one process
  *   node test/run.ts changed    the tests nearest to the uncommitted changes, or to those since the commit $BASE
  *   node test/run.ts threads    the suites to repeat with THREADS=2
- *   node test/run.ts --resume FOLDER …    notes the files that pass there, and skips those noted
+ *   node test/run.ts --resume FOLDER …    notes the files that pass there, and skips them until they change
  *
  * Two batches run at once, and a third while they leave a core idle. $LANES sets a fixed number.
  * After $START_WITHIN seconds no further batch starts, and the files left out fail the run.
@@ -15,7 +15,15 @@ import { appendFileSync, createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Checkpoint } from './runner/checkpoint.ts'
-import { batchesOf, defaultGroups, filesOf, longestFirst, onThreads, startsServers } from './runner/groups.ts'
+import {
+  batchesOf,
+  defaultGroups,
+  filesOf,
+  longestFirst,
+  onThreads,
+  startsServers,
+  testSources,
+} from './runner/groups.ts'
 import { testsForChanges } from './runner/nearest.ts'
 import { allowedSkips, Report } from './runner/report.ts'
 import { runBatches } from './runner/runner.ts'
@@ -23,7 +31,8 @@ import { runBatches } from './runner/runner.ts'
 const root = resolve(import.meta.dirname, '..')
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { resume: { type: 'string' } } })
 const asked = positionals.length > 0 ? positionals : defaultGroups
-const checkpoint = values.resume === undefined ? undefined : new Checkpoint<number>(values.resume)
+const checkpoint =
+  values.resume === undefined ? undefined : new Checkpoint<number>(values.resume, (file) => testSources(String(file)))
 const isFile = (word: string): boolean => word.endsWith('.test.ts')
 const batches = [
   ...asked

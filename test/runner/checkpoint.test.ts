@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { Checkpoint } from './checkpoint.ts'
+import { testSources } from './groups.ts'
 import { Report } from './report.ts'
 
 test('a search skips only a seed that has passed under the same options', () => {
@@ -32,4 +33,13 @@ test('a file is run again after a failure, even one that is reported after its e
     files.filter((file) => checkpoint.get(file) !== undefined),
     ['good'],
   )
+})
+
+test('a file is run again after it has changed, or one that it runs', () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'lattice-files-'))
+  const at = (text: string) => new Checkpoint(folder.path, () => text)
+  at('before').record('file', true, 1)
+  assert.deepEqual([at('before').get('file'), at('after').get('file')], [1, undefined])
+  assert.ok(testSources('test/engines/processes.test.ts').includes(testSources('test/cluster/kill.test.ts')))
+  assert.ok(testSources('test/browser/stores.test.ts').includes(testSources('src/events/store/sync.test.ts')))
 })

@@ -5,9 +5,14 @@ import { join } from 'node:path'
 
 export class Checkpoint<Result> {
   readonly #folder: string
+  readonly #versionOf: (work: unknown) => string
 
-  /** @param folder must be specific to the code under test */
-  constructor(folder: string) {
+  /**
+   * @param folder must be specific to the code under test
+   * @param versionOf returns what else a result depends on
+   */
+  constructor(folder: string, versionOf: (work: unknown) => string = () => '') {
+    this.#versionOf = versionOf
     this.#folder = folder
     mkdirSync(folder, { recursive: true })
   }
@@ -28,6 +33,6 @@ export class Checkpoint<Result> {
   }
 
   #fileOf(work: unknown): string {
-    return join(this.#folder, hash('sha1', JSON.stringify(work)))
+    return join(this.#folder, hash('sha1', JSON.stringify(work) + this.#versionOf(work)))
   }
 }

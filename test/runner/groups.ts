@@ -113,6 +113,14 @@ const helpersWithHooks = /\/(at-rest-helpers|held-workers\.fixture|open-engine)\
 
 const textOf = (file: string): string => readFileSync(resolve(import.meta.dirname, '../..', file), 'utf8')
 
+/** Returns the text of a test file, and of the test files that it runs in a browser or on another engine. */
+export function testSources(file: string): string {
+  const named = textOf(file).match(/(?<=')[\w/-]+\.test\.ts(?=')/g) ?? []
+  const patterns = named.flatMap((name) => [`./${name}`, `test/${name}`])
+  const others = globSync(patterns, { cwd: resolve(import.meta.dirname, '../..') }).sort()
+  return [file, ...others].map(textOf).join('')
+}
+
 function runsAlone(file: string): boolean {
   // queryObjects walks the whole heap, including the leftovers of earlier files.
   return alone.includes(file) || helpersWithHooks.test(textOf(file)) || /\bqueryObjects\(/.test(textOf(file))

@@ -62,3 +62,13 @@ export function isSameFailure({ error: ours }: Outcome, { error: theirs }: Outco
  */
 export const comparedType = (schema: Schema, { name, parent, type }: SchemaObject): string =>
   name === 'id' && /^[vm]$/.test(schema.named(parent)?.kind ?? '') ? type.replace(/\(.*\)/, '') : type
+
+/**
+ * 7. The plan decides whether a join evaluates one side when the other is empty. A read may fail on a value only if PostgreSQL
+ * raises the same error under one of these settings.
+ */
+export const otherPlans = [
+  'set local enable_hashjoin = off; set local enable_mergejoin = off',
+  'set local enable_hashjoin = off; set local enable_nestloop = off',
+  'set local enable_mergejoin = off; set local enable_nestloop = off',
+]

@@ -8,6 +8,7 @@ import {
   isRefusal,
   isSameFailure,
   mayOnlyWarn,
+  otherPlans,
 } from './allowed-differences.ts'
 import { Connections, type Outcome, type Role } from './connections.ts'
 import { namesIn, Reach } from './reach.ts'
@@ -174,8 +175,19 @@ export class Histories implements AsyncDisposable {
       const queries = reader === 'app_owner' ? all : all.filter((query) => !open.includes(query))
       if (queries.length === 0) continue
       const [ours, theirs] = await Promise.all([this.#ours, this.#theirs].map((side) => side.runAll(reader, queries)))
-      for (const [i, query] of queries.entries()) requireSame('read', `${query} as ${reader}`, ours[i], theirs[i])
+      for (const [i, query] of queries.entries())
+        if (theirs[i].error || !(await this.#failsByPlan(reader, query, ours[i])))
+          requireSame('read', `${query} as ${reader}`, ours[i], theirs[i])
     }
+  }
+
+  async #failsByPlan(reader: Role, query: string, { error }: Outcome): Promise<boolean> {
+    if (error === undefined || !/^2[23]/.test(error.code ?? '')) return false
+    for (const settings of otherPlans) {
+      const other = await this.#theirs.run(reader, `${settings}; ${query}`)
+      if (other.error?.message === error.message && other.error.code === error.code) return true
+    }
+    return false
   }
 
   /**

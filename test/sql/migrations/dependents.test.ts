@@ -80,3 +80,14 @@ test('a definition with an invalid literal is rejected, except from a dump', asy
     await db.script(`begin; set local check_function_bodies = off; create view v as select ${literal}; rollback`)
   }
 })
+
+test('UPDATE OF a generated column fires when a BEFORE trigger changes its input', async () => {
+  await using db = await open(':memory:')
+  await db.script(`create table t (note text, n int, twice int generated always as (2 * n) stored); create table log (twice int);
+    create function bump() returns trigger language plpgsql as 'begin new.n := new.n + 1; return new; end';
+    create function audit() returns trigger language plpgsql as 'begin insert into log values (new.twice); return new; end';
+    create trigger audit after update of twice on t for each row execute function audit();
+    insert into t values ('a', 1); update t set note = 'b';
+    create trigger bump before update on t for each row execute function bump(); update t set note = 'c'`)
+  assert.deepEqual((await db.query('table log')).rows, [{ twice: 4 }])
+})

@@ -105,12 +105,12 @@ export class TableTriggers implements RowKeeper {
     )
   }
 
-  /** A generated column is assigned with its inputs. */
+  /** A generated column is assigned with its inputs, which a BEFORE trigger may always change. */
   #isAssigned(column: number, assigned: readonly number[]): boolean {
     const { generated } = this.#options.table.columns[column - 1]
-    return (
-      assigned.includes(column) || (generated !== undefined && columnsOf(generated).some((c) => assigned.includes(c)))
-    )
+    if (assigned.includes(column)) return true
+    if (generated === undefined) return false
+    return this.has('before', 'update') || columnsOf(generated).some((c) => assigned.includes(c))
   }
 
   has(timing: TriggerDescriptor['timing'], event: TriggerEvent): boolean {

@@ -160,12 +160,14 @@ async function dump({ node, replica }: Copy, storages: ReadonlySet<number>): Pro
   const versions: DumpedVersion[] = []
   for (const span of replicatedSpans(replica.partition)) await versionsOf(engine, span, versions)
   const deleted = new Set(versions.flatMap(({ key, value }) => (value === undefined ? key : [])))
-  const kept = versions.filter(({ key, value }) => {
-    const mark = key.startsWith('0000000001') && deleted.has(key) && markOf(Buffer.from(key, 'hex'))
+  const kept = versions.filter(({ key, value, timestamp }, i) => {
+    const mark = key.startsWith('0000000001') && markOf(Buffer.from(key, 'hex'))
     // A replica with a full disk discards aborted chunks, with their deletions. A chunk that is left on one replica still differs.
-    if (mark === 'chunk') return false
-    // Only a replica that could not install a staged prepare at once has stored its rows. The deletion is the same on all.
-    if (mark === 'stage' && value !== undefined) return false
+    if (mark === 'chunk' && deleted.has(key)) return false
+    // Only a replica that could not install a staged prepare at once has stored its rows. What replaces them is the same on all:
+    // the prepare without rows, one microsecond later, or the deletion.
+    const isReplaced = deleted.has(key) || (versions[i - 1]?.key === key && versions[i - 1].timestamp === timestamp + 1)
+    if (mark === 'stage' && value !== undefined && isReplaced) return false
     const storage = Number.parseInt(key.slice(0, 8), 16)
     return storage < firstTable || storages.has(storage)
   })

@@ -214,6 +214,30 @@ test('a release reaches a lock that has moved with its lease', async (t) => {
   assert.ok(probeCounts.has('releaseRepeated'))
 })
 
+test('a released lock that a lease brings along causes no deadlock', async (t) => {
+  const cluster = await start(t, accounts)
+  await cluster.splitAt('account', 10)
+  await cluster.transferPartition(0, 3)
+  const [holder, other] = await sessions(cluster, 2, 3)
+  const lock = (id: number) => `select from account where id = ${id} for update`
+  cluster.slow(1, 3, '20ms')
+  for (const waitsEarly of [true, false])
+    for (const ms of [1, 10, 30, 50]) {
+      await cluster.transferPartition(1, 1)
+      await other.query(`begin; ${lock(1)}`)
+      await holder.query(`begin; savepoint s; ${lock(20)}`)
+      const moved = cluster.transferPartition(1, 3)
+      await cluster.advance(ms)
+      await holder.query('rollback to s')
+      if (!waitsEarly) await moved
+      const waiting = send(holder, `${lock(1)}; commit`)
+      await moved
+      await cluster.advance('5ms')
+      await other.query(`${lock(20)}; commit`)
+      assert.equal(await waiting.ended, 'ok')
+    }
+})
+
 test('a released lock is free on every node when the request ends', async (t) => {
   const cluster = await start(t, '')
   const [holder, rival] = await sessions(cluster, 2, 3)

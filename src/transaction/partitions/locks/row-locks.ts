@@ -47,6 +47,11 @@ export class RowLocks {
   readonly #held = new Map<LockOwner, LockSet>()
   /** Owners whose gateway is gone, and that still hold their locks, with their transaction ids. */
   readonly #abandoned = new Map<LockOwner, number>()
+  /**
+   * Owners whose locks came with a lease, and may have outrun their release. Such a lock would close a false deadlock, so
+   * the owner's next wait fails with Misrouted. Its gateway then repeats its releases, and the request.
+   */
+  readonly #imported = new WeakSet<LockOwner>()
   readonly #leaseIds = new WeakMap<PartitionReplica, LeaseId>()
 
   constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: LockTable, space: PageSpace) {
@@ -157,6 +162,10 @@ export class RowLocks {
       const former = owner.waiting
       if (former !== undefined && former.lock.key !== text) endWait(owner, superseded)
       if (policy === 'wait') {
+        if (this.#imported.has(owner) && this.#rows.blocks(owner, text, mode)) {
+          this.#imported.delete(owner)
+          throw new Misrouted(undefined)
+        }
         if (!this.#rows.acquire(owner, text, mode)) {
           const wait = owner.waiting!
           await wait.promise
@@ -419,8 +428,15 @@ export class RowLocks {
     for (const [name, text, modes, since = maxTimestamp] of offered) {
       const [node, session] = name.split(':').map(Number)
       const mode = 31 - Math.clz32(modes)
-      if (accepts(text, mode)) this.restore({ node, session }, text, mode, since)
+      if (accepts(text, mode) && this.restore({ node, session }, text, mode, since))
+        this.#noteImported(this.of({ node, session }))
     }
+  }
+
+  #noteImported(owner: LockOwner): void {
+    const wait = owner.waiting
+    if (wait?.table === this.#rows && !wait.granted) wait.abort(new Misrouted(undefined))
+    else this.#imported.add(owner)
   }
 }
 

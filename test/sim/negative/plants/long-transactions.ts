@@ -43,6 +43,12 @@ export const longTransactionPlants: readonly Plant[] = [
     edit('cluster-store', "idle.due('transaction recovery')", 'idle.awake'),
   ),
   locks(
+    'released-lock-deadlocks',
+    'A released lock that moved with its lease closes a deadlock.',
+    /brings along/,
+    edit('transaction/partitions/locks/row-locks', 'this.#noteImported(this.of({ node, session }))', ';'),
+  ),
+  locks(
     'release-outrun',
     'A released lock stays with a lease that was moving.',
     /moved with its lease/,

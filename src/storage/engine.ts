@@ -133,6 +133,9 @@ export interface LogPosition {
   readonly index: number
 }
 
+/** Limit: an entry's only or last write set survives a crash whole, with its index, if it comes in one step and has no more entries. */
+export const maxAtomicEntries = 4096
+
 export interface Engine extends Resealable {
   /**
    * Makes a committed write set (encoding/write-set.ts) visible at its timestamp, and records `index` as applied for

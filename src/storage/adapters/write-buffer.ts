@@ -1,7 +1,7 @@
 /** The volatile half of the MVCC layer: memtables with the log entries that the store lacks, and their log positions. */
 import { assert, END, knobs, ROW, type Step, type Timestamp } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
-import type { ApplyTask, Found, Span } from '../engine.ts'
+import { type ApplyTask, type Found, maxAtomicEntries, type Span } from '../engine.ts'
 import type { Arenas } from '../lsm/memtable/arenas.ts'
 import { Memtable } from '../lsm/memtable/memtable.ts'
 import { lengthMask } from '../lsm/memtable/memtable-tree.ts'
@@ -42,7 +42,7 @@ export class WriteBuffer {
   apply(writeSet: Uint8Array, stream: number, index: number): void {
     this.checkNext(stream, index)
     const reader = new WriteSetReader(writeSet)
-    this.#insert(reader, reader.count)
+    this.#insert(reader, reader.count, true)
     this.#advance(stream, index)
   }
 
@@ -53,7 +53,7 @@ export class WriteBuffer {
       add: (writeSet) => void readers.push(new WriteSetReader(writeSet)),
       step: (maxEntries) => {
         assert(this.#unfinished.get(stream) === task, 'a task that is done or void takes no step')
-        this.#insert(readers[0], Math.min(maxEntries, readers[0].left))
+        this.#insert(readers[0], Math.min(maxEntries, readers[0].left), readers.length === 1)
         if (readers[0].left === 0) readers.shift()
         if (readers.length > 0) return false
         this.#unfinished.delete(stream)
@@ -117,11 +117,13 @@ export class WriteBuffer {
     this.memtables.pop()?.retire((arena) => this.#arenas.giveBack(arena))
   }
 
-  #insert(reader: WriteSetReader, count: number): void {
+  #insert(reader: WriteSetReader, count: number, isLast: boolean): void {
+    const isAtomic = isLast && count === reader.count && count <= maxAtomicEntries
+    const mostBytes = isAtomic ? Number.POSITIVE_INFINITY : this.#memtableBytes / 4
     const ahead = reader.copy()
     for (const end = reader.left - count; reader.left > end; ) {
-      const least = Math.max(end, reader.left - knobs.adapterSliceEntries)
-      while (ahead.left > least && ahead.at - reader.at < this.#memtableBytes / 4) ahead.next()
+      const least = isAtomic ? end : Math.max(end, reader.left - knobs.adapterSliceEntries)
+      while (ahead.left > least && ahead.at - reader.at < mostBytes) ahead.next()
       const entries = reader.left - ahead.left
       const bytes = ahead.at - reader.at
       if (!this.memtables[0].fits(bytes, entries)) this.freeze(Memtable.need(bytes, entries))

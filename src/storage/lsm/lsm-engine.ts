@@ -41,6 +41,7 @@ import type {
   SSTableInfo,
   VersionWriter,
 } from '../engine.ts'
+import { maxAtomicEntries } from '../engine.ts'
 import type { EngineView, SharedCache, ViewSubscription } from '../engine-view.ts'
 import { compareKeys } from '../key-order.ts'
 import type { ResealProgress } from '../resealable.ts'
@@ -195,8 +196,7 @@ export class LsmEngine implements Engine {
   apply(writeSet: Uint8Array, stream: number, index: number): void {
     this.#checkNext(stream, index)
     const reader = new WriteSetReader(writeSet)
-    if (reader.count > knobs.memtableSliceEntries) this.#applySlices(reader, reader.count)
-    else this.#insert(reader, writeSet.length, writeSet.length, reader.count)
+    this.#applyLast(reader, reader.count)
     this.#memtables[0].applied.set(stream, index)
     this.#applied.set(stream, index)
   }
@@ -210,7 +210,9 @@ export class LsmEngine implements Engine {
       step: (maxEntries) => {
         assert(!this.#closed, 'a closed engine is not written to')
         assert(this.#unfinished.get(stream) === task, 'a task that is done or void takes no step')
-        this.#applySlices(reader, Math.min(maxEntries, reader.left))
+        const count = Math.min(maxEntries, reader.left)
+        if (queued.length === 0 && count > 0) this.#applyLast(reader, count)
+        else this.#applySlices(reader, count)
         if (reader.left > 0) return false
         if (queued.length > 0) {
           reader = new WriteSetReader(queued.shift()!)
@@ -628,6 +630,11 @@ export class LsmEngine implements Engine {
     this.#dead.noteWrites(reader, count)
     if (!this.#memtables[0].fits(bytes, count)) this.#freeze(Memtable.need(bytes, count))
     this.#memtables[0].apply(reader, end, count, this.#lastWrites)
+  }
+
+  #applyLast(reader: WriteSetReader, count: number): void {
+    if (count < reader.count || count > maxAtomicEntries) this.#applySlices(reader, count)
+    else this.#insert(reader, reader.bytes.length, reader.bytes.length, count)
   }
 
   /** Applies the next `count` entries of a write set, few at a time. */

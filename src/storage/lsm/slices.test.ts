@@ -6,11 +6,13 @@ import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
 import type { Io } from '../../io/index.ts'
 import { SimRandom, SimWorld, simIo } from '../../testing/index.ts'
+import { WriteBuffer } from '../adapters/write-buffer.ts'
 import { span, versions, write } from '../engine.conformance.ts'
 import type { Engine } from '../engine.ts'
 import { MemoryEngine } from '../memory.ts'
 import { buildVersions, largeSet } from '../streams.conformance.ts'
 import { openEngine } from './lsm-engine.ts'
+import { Arenas } from './memtable/arenas.ts'
 
 const small = {
   directory: '/data',
@@ -112,6 +114,22 @@ test('a memtable that holds only a part of an entry is flushed without a positio
     again.apply(large[0], 1, 1)
     assert.equal((await versions(again, span(''))).length, 100)
     await again.close()
+  })
+})
+
+test('no flush divides the last write set of an entry', async () => {
+  const sim = simIo(3)
+  await sim.run(async () => {
+    const last = largeSet('chunk/', 2000, 100)
+    const engine = await openEngine({ io: sim.io, ...small })
+    const buffer = new WriteBuffer(30_000, new Arenas(sim.io.tasks, 30_000, 1), new Map(), new Set(), () => {})
+    for (const target of [engine, buffer]) {
+      const task = target.beginApply([large[0], last], 1, 1)
+      while (!task.step(Number.MAX_SAFE_INTEGER));
+    }
+    while (engine.stats().memtables > 1) await new Promise<void>((done) => sim.io.tasks.after(1, done))
+    assert.deepEqual([engine.stats().memtableEntries, buffer.memtables[0].entries], [2000, 2000])
+    await engine.close()
   })
 })
 

@@ -22,7 +22,7 @@ import { borrowKey, keyText } from '../../buffer/key-text.ts'
 
 export { chunkMark }
 
-/** Their deletion is one step of the engine. */
+/** Limit: their deletion must fit the engine's `maxAtomicEntries`. */
 export const maxChunks = 4000
 
 export interface Chunk {

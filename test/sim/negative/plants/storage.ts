@@ -17,6 +17,14 @@ const recycling = {
 
 export const storagePlants: readonly Plant[] = [
   {
+    name: 'last-write-set-torn',
+    breaks: "A crash keeps only some deletions of a large commit's chunks.",
+    edits: [{ file: 'storage/lsm/lsm-engine.ts', find: 'queued.length === 0 && count > 0', replace: 'false' }],
+    wishes: {},
+    test: 'src/storage/lsm/slices.test.ts',
+    guards: /no flush divides/,
+  },
+  {
     name: 'learned-index-unbounded',
     breaks: 'A segment of the learned index takes words that its line does not fit.',
     edits: [{ file: 'storage/lsm/sstable/learned-index.ts', find: 'if (low > high) break', replace: '' }],

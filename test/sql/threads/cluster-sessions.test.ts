@@ -8,7 +8,7 @@ import { firstKey } from '../../../src/replication/index.ts'
 import { PgServer } from '../../../src/wire/index.ts'
 import { startGateway } from '../../clients/cluster-server.ts'
 import { holdsWithin } from '../../wait.ts'
-import { accounts, connectTo } from './sessions.ts'
+import { accounts, connectTo, stopAutomaticAnalyze } from './sessions.ts'
 import { testSharedBehaviour } from './shared-behaviour.ts'
 
 const server = await startGateway('follower', 2)
@@ -36,6 +36,7 @@ const readUntilQuiet = (read: () => Promise<unknown>): Promise<void> =>
 before(async () => {
   await using db = await open(server.url)
   for (const name of ['split', 'rebalance']) await db.query(`alter system set lattice.auto_${name} = off`)
+  await stopAutomaticAnalyze(server.url)
 })
 
 /** Returns the fewest calls to the ordering thread of several runs. The first ones may lack a read lease. */

@@ -1,6 +1,7 @@
 /** Clients for the tests of worker threads. */
 import type { TestContext } from 'node:test'
 import pg from 'pg'
+import { open } from '../../../src/client/index.ts'
 import type { ThreadPool } from '../../../src/node/threads/thread-pool.ts'
 import { until } from '../../wait.ts'
 
@@ -30,6 +31,12 @@ export async function connectTo(t: TestContext, url: string, pool: ThreadPool) {
       return requests
     },
   }
+}
+
+/** New statistics change the catalog on a timer, which sends any statement in flight back to the ordering thread. */
+export async function stopAutomaticAnalyze(url: string): Promise<void> {
+  await using db = await open(url)
+  await db.query('alter system set autovacuum = off')
 }
 
 let tables = 0

@@ -1,14 +1,15 @@
 /** Sessions behave the same on worker threads, and ordinary statements stay there. */
 import assert from 'node:assert/strict'
-import { after, type TestContext, test } from 'node:test'
+import { after, before, type TestContext, test } from 'node:test'
 import { Mirror } from '../../../src/node/threads/mirror.ts'
 import { sequenceKey } from '../../../src/sql/execute/sequences.ts'
 import { latestValue, transact } from '../../../src/transaction/index.ts'
 import { startOurs } from '../../clients/server.ts'
-import { accounts, connectTo } from './sessions.ts'
+import { accounts, connectTo, stopAutomaticAnalyze } from './sessions.ts'
 import { testSharedBehaviour } from './shared-behaviour.ts'
 
 const server = await startOurs(undefined, 2)
+before(() => stopAutomaticAnalyze(server.url))
 after(() => server.close())
 const pool = server.opened.workers!
 

@@ -10,7 +10,7 @@ import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { groupNames } from './runner/groups.ts'
+import { defaultGroups, groupNames } from './runner/groups.ts'
 import { fullRunShares, type SimulationName, simulations } from './sim/simulations.ts'
 
 const resume = '--resume "$CHECKPOINT"'
@@ -29,7 +29,13 @@ const parts = new Map([
 for (const name of Object.keys(simulations) as SimulationName[])
   if (!fullRunShares.has(name))
     parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
-parts.set('groups', `node test/run.ts ${resume} ${groupNames.filter((name) => name !== 'tidy').join(' ')}`)
+// No part takes much over an hour, so several machines can divide a run.
+const servers = ['cluster', 'recovery', 'apps', 'brokers', 'browser', 'sdk', 'pack']
+const groupParts = Map.groupBy(
+  groupNames.filter((name) => name !== 'tidy'),
+  (name) => (defaultGroups.includes(name) ? 'default' : servers.includes(name) ? 'servers' : 'long'),
+)
+for (const [part, names] of groupParts) parts.set(`groups-${part}`, `node test/run.ts ${resume} ${names.join(' ')}`)
 // These read the other tests and the plants.
 parts.set('structure', 'node test/run.ts tidy test/sim/negative/plants.test.ts')
 

@@ -24,7 +24,7 @@ import { Load } from './availability/load.ts'
 import { failures, prepareHosts } from './availability/silent-hosts.ts'
 import { soak } from './availability/soak.ts'
 import { Options } from './report.ts'
-import { record } from './results.ts'
+import { missedTarget, record } from './results.ts'
 
 interface Site {
   readonly cluster: ProcessCluster
@@ -46,10 +46,19 @@ const floorsMs: Record<string, number> = { restarts: 1_000, kills: 3_000, silent
 
 const addressesOf = (cluster: ProcessCluster): string[] => nodes.map((node) => `127.0.0.1:${cluster.node(node).pgPort}`)
 
+function reportPause(row: string, ours: number, floorMs: number): void {
+  record({ row, ours, unit: 'ms', peerName: 'target', peer: floorMs, ratio: floorMs / ours })
+  console.log(`${row}: ${ours.toFixed()} ms${ours <= floorMs ? '' : ' (misses the floor)'}`)
+  if (ours > floorMs) process.exitCode ||= missedTarget
+}
+
 function reportPauses({ load, live, figure }: Site, scenario: string, prefix = ''): void {
-  const [silenceMs, floorMs = Number.POSITIVE_INFINITY] = [live.take(), floorsMs[scenario]]
-  figure(`${prefix}longest request`, load.longestMs, 'ms', load.longestMs <= floorMs)
-  if (scenario in floorsMs) figure(`${prefix}longest silence of a live query`, silenceMs, 'ms', silenceMs <= floorMs)
+  const [silenceMs, floorMs] = [live.take(), floorsMs[scenario]]
+  if (floorMs === undefined) figure(`${prefix}longest request`, load.longestMs, 'ms')
+  else {
+    reportPause(`${scenario}: ${prefix}longest request`, load.longestMs, floorMs)
+    reportPause(`${scenario}: ${prefix}longest silence of a live query`, silenceMs, floorMs)
+  }
   load.longestMs = 0
 }
 
@@ -224,6 +233,7 @@ for (const name of chosen) {
       env,
       stdio: 'inherit',
     })
-    if (status !== 0) process.exitCode = 1
+    if (status === missedTarget) process.exitCode ||= missedTarget
+    else if (status !== 0) process.exitCode = 1
   }
 }

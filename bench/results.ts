@@ -35,6 +35,9 @@ const checkout = join(import.meta.dirname, '..')
 export const pagePaths = ['docs/benchmarks.md', 'docs/contributing/fast-paths.md']
 export const chartPath = 'docs/benchmarks.svg'
 
+/** The exit status of a run that completed correctly, but missed a target of speed. Its figures are published. */
+export const missedTarget = 3
+
 /** Hands a figure to bench/run.ts, from any of the benchmark's processes. */
 export function record(figure: Figure): void {
   const file = process.env.BENCH_FIGURES

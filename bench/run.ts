@@ -1,6 +1,6 @@
 /**
  * `npm run bench:<name>`: installs the benchmark's peers, then runs bench/<name>.ts with the arguments that follow.
- * A successful run of a command that docs/benchmarks.md shows replaces its published results.
+ * A completed run of a command that docs/benchmarks.md shows replaces its published results.
  * With RUNS=3 it runs three times, and publishes the median and the spread of each figure.
  */
 import { spawnSync } from 'node:child_process'
@@ -8,7 +8,7 @@ import { existsSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ensureInstalled } from '../tools/side-packages.ts'
-import { type Figure, medianOf, origin, publish, readResults } from './results.ts'
+import { type Figure, medianOf, missedTarget, origin, publish, readResults } from './results.ts'
 
 /** The packages of bench/package.json that each benchmark loads. */
 const peers: Record<string, readonly string[]> = {
@@ -33,11 +33,12 @@ if (!/^[a-z-]+$/.test(name) || !existsSync(program)) {
   const run = file !== undefined && existsSync(join(import.meta.dirname, '../.git')) ? origin() : undefined
   using scratch = mkdtempDisposableSync(join(tmpdir(), 'lattice-figures-'))
   const runs: Figure[][] = []
-  for (let i = 0; i < count && !process.exitCode; i++) {
+  for (let i = 0; i < count; i++) {
     const env = { ...process.env, BENCH_FIGURES: join(scratch.path, `figures-${i}`) }
     const { status } = spawnSync(process.execPath, [...process.execArgv, program, ...args], { stdio: 'inherit', env })
-    process.exitCode = status ?? 1
-    if (status !== 0 || !existsSync(env.BENCH_FIGURES)) continue
+    if (status !== 0) process.exitCode = status ?? 1
+    if (status !== 0 && status !== missedTarget) break
+    if (!existsSync(env.BENCH_FIGURES)) continue
     const lines = readFileSync(env.BENCH_FIGURES, 'utf8').trimEnd().split('\n')
     runs.push(lines.map((line) => JSON.parse(line)))
   }

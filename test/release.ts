@@ -29,7 +29,7 @@ const parts = new Map([
 for (const name of Object.keys(simulations) as SimulationName[])
   if (!fullRunShares.has(name))
     parts.set(`sim-${name}`, `node test/sim/main.ts ${resume} --workload ${name} --seeds 20`)
-// No part takes much over an hour, so several machines can divide a run.
+// The groups take hours, so they form three parts that different machines can run.
 const servers = ['cluster', 'recovery', 'apps', 'brokers', 'browser', 'sdk', 'pack']
 const groupParts = Map.groupBy(
   groupNames.filter((name) => name !== 'tidy'),

@@ -197,7 +197,7 @@ const estimates: readonly [files: RegExp, seconds: number][] = [
     [],
     [
       [/\/(knobs\/cached-plans|modes\/histories)\.test/, 3000],
-      [/\/(knobs\/scripts|pack\/pack|recovery\/mode-changes)\.test/, 1000],
+      [/\/(knobs\/scripts|pack\/pack|recovery\/mode-changes|migrations\/migrations)\.test/, 1000],
       [/\/(knobs\/fuzzer|engines\/scripts|import-large|import-random|applications)\.test/, 400],
     ],
   ),
@@ -212,7 +212,7 @@ const estimates: readonly [files: RegExp, seconds: number][] = [
 /** Orders batches so that a phase ends with short ones, and no lane stays idle for long. */
 export function longestFirst(batches: readonly string[][]): string[][] {
   const secondsOf = (file: string): number =>
-    extended.includes(file) || slow.includes(file) ? 10 : estimates.find(([files]) => files.test(file))![1]
+    Math.max(extended.includes(file) || slow.includes(file) ? 10 : 0, estimates.find(([files]) => files.test(file))![1])
   const total = (batch: string[]): number => batch.reduce((sum, file) => sum + secondsOf(file), 0)
   return batches.toSorted((a, b) => total(b) - total(a))
 }

@@ -11,7 +11,7 @@ import { type Client, open } from '../../src/client/index.ts'
 import { type NodeProcess, startNode } from '../cluster/node-process.ts'
 import { sampled, scaled } from '../scale.ts'
 import { rowsOf } from '../sql/quorum/rows.ts'
-import { until } from '../wait.ts'
+import { holdsWithin, until } from '../wait.ts'
 import { missingBroker, startBroker } from './servers/index.ts'
 
 const patienceMs = 120_000
@@ -51,14 +51,20 @@ class Peer {
   }
 }
 
-/** A request is lost if its topic has just been deleted. The error then says to retry. */
-async function repairedRows(peer: Peer, retries = 3): Promise<string[]> {
-  try {
-    return await peer.rows('select lattice_stream_check()')
-  } catch (error) {
-    if (retries === 0 || (error as { code?: string }).code !== 'connection_failure') throw error
-    return repairedRows(peer, retries - 1)
-  }
+/**
+ * A peer may take seconds to notice that its topics were deleted, and counts as online meanwhile. Until it has
+ * reconnected, a check that involves it fails with connection_failure. Returns the first result.
+ */
+async function repairedRows(peer: Peer): Promise<string[]> {
+  let result: Promise<string[]> | undefined
+  await holdsWithin(patienceMs, () => {
+    result = peer.rows('select lattice_stream_check()')
+    return result.then(
+      () => true,
+      (error) => error.code !== 'connection_failure',
+    )
+  })
+  return result!
 }
 
 for (const kind of sampled(['http', 'nats', 'rabbitmq', 'kafka'] as const, 4, 1))
@@ -135,8 +141,10 @@ for (const kind of sampled(['http', 'nats', 'rabbitmq', 'kafka'] as const, 4, 1)
       assert.deepEqual(await peer.rows(applied), [`${foreign} ${foreign}`])
       assert.deepEqual(await repairedRows(peer), ['0'])
     }
-    const metrics = await (await fetch(`http://127.0.0.1:${a.process!.httpPort}/metrics`)).text()
-    assert.match(metrics, /^lattice_stream_peer_online\{peer="embedded"\} 1$/m)
+    await until('the metrics show the embedded peer online', patienceMs, async () => {
+      const metrics = await (await fetch(`http://127.0.0.1:${a.process!.httpPort}/metrics`)).text()
+      return /^lattice_stream_peer_online\{peer="embedded"\} 1$/m.test(metrics)
+    })
   })
 
 test('wrong credentials block no write and appear in no log', { skip: missingBroker('nats') }, async (t) => {

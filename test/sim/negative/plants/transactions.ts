@@ -224,6 +224,7 @@ export const transactionPlants: readonly Plant[] = [
     edits: [
       { file: store, find: "this.#once('ended', () => this.#releaseEnded())", replace: '' },
       { file: store, find: '    this.leaseholder.locks.forgetNode(node)\n', replace: '' },
+      { file: store, find: 'this.resolution.background(this.#releaseEnded(node))', replace: '' },
     ],
     wishes: { nodes: 3, faults: ['isolate', 'crash'], workloads: ['bank', 'orders'], pauseMs: 30 },
     guards: /^(leftover|stuck)/,

@@ -175,10 +175,11 @@ export class Watch {
         if (known === undefined) this.#leaders.set(reign, replica.id)
         else if (known !== replica.id)
           this.#say('two-leaders', `partition ${id} has two leaders in term ${replica.raft.term}`)
+        // A new leader answers at old timestamps before its lease covers the present.
+        if (replica.holdsLease(0)) this.#completes(replica)
         if (!replica.holdsLease(host.clock.last)) continue
         if (Math.abs(node.skewMicros) > 1_000_000)
           this.#say('skewed-lease', `node ${node.id} holds a lease with a wrong clock`)
-        this.#completes(replica)
         for (const { transaction, firstKey } of store.machine.state(replica).prepared.values())
           if (!covers(replica.partition, firstKey))
             this.#say('stray-prepare', `partition ${id} keeps transaction ${transaction}, whose keys are another's`)

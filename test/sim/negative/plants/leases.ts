@@ -117,20 +117,21 @@ export const leasePlants: readonly Plant[] = [
         replace: "if (this.serving || this.raft.role !== 'leader') return",
       },
     ],
-    // A new leader that has not applied all: behind a transaction that is applied in slices while its disk is slow.
+    // On a slow network, a killed leader has committed entries that its successor must still apply, in slices.
     wishes: {
       nodes: 3,
-      faults: ['handover'],
+      faults: ['kill'],
       workloads: ['registers', 'large'],
-      bulkBytes: 2_500,
+      bulkBytes: 120,
       segmentBytes: 1024 * 1024,
       memtableBytes: 128 * 1024,
       splitBytes: 1 << 30,
       clients: 8,
-      delayMicros: [50, 500],
-      pauseMs: 80,
+      delayMicros: [2_000, 20_000],
+      pauseMs: 40,
+      knobs: { slicedEntryBytes: 200, applySliceEntries: 3, applySliceBytes: 512 },
     },
-    seconds: 6,
+    seconds: 10,
     guards: /^(incomplete-leader|not-linearizable)/,
   },
   {

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { sysbench, tpcc } from './oltp-tools.ts'
 import { figure, runTool } from './outside-tool.ts'
-import type { Options, Report } from './report.ts'
+import type { Options, Report, Row } from './report.ts'
 import { percentile, psql, type System, startSystem } from './systems.ts'
 
 interface Workload {
@@ -98,8 +98,8 @@ async function settle(system: System, workload: Workload, options: Options): Pro
   }
 }
 
-/** The systems take turns, and each figure is the median of the rounds. */
-async function compare(workload: Workload, options: Options): Promise<Cost[]> {
+/** Returns each system's rounds. The systems take turns. */
+async function compare(workload: Workload, options: Options): Promise<Cost[][]> {
   await using alone = await startSystem('standalone')
   await using still = await startSystem('three-nodes')
   await using three = await startSystem('three-nodes')
@@ -116,20 +116,21 @@ async function compare(workload: Workload, options: Options): Promise<Cost[]> {
   console.log(
     `  CPU by round: ${costs.map((rounds) => rounds.map(({ cpuMs }) => cpuMs.toFixed(2)).join(' ')).join(' / ')}`,
   )
-  const median = (values: number[]): number => percentile(values, 0.5)
-  return costs.map((rounds) => ({
-    cpuMs: median(rounds.map((one) => one.cpuMs)),
-    perSecond: median(rounds.map((one) => one.perSecond)),
-  }))
+  return costs
+}
+
+function medians(ours: readonly Cost[], peer: readonly Cost[], of: keyof Cost): Pick<Row, 'ours' | 'rounds' | 'peer'> {
+  const [rounds, theirs] = [ours, peer].map((costs) => costs.map((cost) => cost[of]))
+  return { ours: percentile(rounds, 0.5), rounds, peer: percentile(theirs, 0.5) }
 }
 
 export async function capacity(options: Options, report: Report): Promise<void> {
   for (const name of options.text('workloads')?.split(',') ?? Object.keys(workloads)) {
     if (!Object.hasOwn(workloads, name)) throw new Error(`--workloads takes ${Object.keys(workloads).join(', ')}`)
     const [alone, still, three] = await compare(workloads[name], options)
-    const cpu = { ours: three.cpuMs, peer: alone.cpuMs, peerName: 'a standalone node' }
+    const cpu = { ...medians(three, alone, 'cpuMs'), peerName: 'a standalone node' }
     report.row({ bench: 'cluster', row: `${name}: CPU`, ...cpu, unit: 'ms', higherIsBetter: false })
-    const rate = { ours: three.perSecond, peer: still.perSecond, peerName: 'no splits or balancing' }
+    const rate = { ...medians(three, still, 'perSecond'), peerName: 'no splits or balancing' }
     report.row({ bench: 'cluster', row: `${name}: throughput`, ...rate, unit: '/s', higherIsBetter: true })
   }
 }

@@ -20,13 +20,14 @@ import { capacity } from './capacity.ts'
 import { etcdClient, startEtcd } from './etcd.ts'
 import { Options, Report } from './report.ts'
 import { schemaLoad } from './schema-load.ts'
-import { cpuSeconds } from './systems.ts'
+import { cpuSeconds, percentile } from './systems.ts'
 
 const options = new Options(process.argv.slice(2))
 const report = new Report(options.has('json'))
 const clients = options.number('clients', 64)
 const seconds = options.number('seconds', 10)
 const rows = options.number('rows', 10_000)
+const rounds = options.number('rounds', 3)
 const wanted = (part: string) => (options.text('only') ?? part) === part
 
 interface Rate {
@@ -87,26 +88,32 @@ async function keyValue(cluster: ProcessCluster, directory: string): Promise<voi
       const theirWork = theirs.map(other)
       await measure(ourWork, 2)
       await measure(theirWork, 2)
-      const peer = await measure(theirWork)
-      const before = nodes.map(({ pid }) => cpuSeconds(pid))
-      const own = process.cpuUsage()
-      const rate = await measure(ourWork)
-      const client = process.cpuUsage(own)
+      const [ourRates, theirRates]: number[][] = [[], []]
+      for (let round = 0; round < rounds; round++) {
+        const peer = await measure(theirWork)
+        const before = nodes.map(({ pid }) => cpuSeconds(pid))
+        const own = process.cpuUsage()
+        const rate = await measure(ourWork)
+        const client = process.cpuUsage(own)
+        ourRates.push(rate.perSecond)
+        theirRates.push(peer.perSecond)
+        const used = nodes.map(({ pid }, i) => ((cpuSeconds(pid) - before[i]) / seconds).toFixed(2)).join(', ')
+        const mineUsed = ((client.user + client.system) / 1e6 / seconds).toFixed(2)
+        report.note(
+          `ours p50 ${rate.p50.toFixed(1)} ms, p99 ${rate.p99.toFixed(1)} ms; etcd p50 ${peer.p50.toFixed(1)} ms, p99 ${peer.p99.toFixed(1)} ms`,
+        )
+        report.note(`cores used: nodes ${used}; clients ${mineUsed}`)
+      }
       report.row({
         bench: 'cluster',
         row,
-        ours: rate.perSecond,
-        peer: peer.perSecond,
+        ours: percentile(ourRates, 0.5),
+        rounds: ourRates,
+        peer: percentile(theirRates, 0.5),
         peerName: `etcd-${etcd.version}`,
         unit: '/s',
         higherIsBetter: true,
-      }) // prettier-ignore
-      const used = nodes.map(({ pid }, i) => ((cpuSeconds(pid) - before[i]) / seconds).toFixed(2)).join(', ')
-      const mineUsed = ((client.user + client.system) / 1e6 / seconds).toFixed(2)
-      report.note(
-        `ours p50 ${rate.p50.toFixed(1)} ms, p99 ${rate.p99.toFixed(1)} ms; etcd p50 ${peer.p50.toFixed(1)} ms, p99 ${peer.p99.toFixed(1)} ms`,
-      ) // prettier-ignore
-      report.note(`cores used: nodes ${used}; clients ${mineUsed}`)
+      })
     }
     const update = 'update kv set v = $2 where k = $1'
     await compare(
@@ -144,7 +151,8 @@ function pgbench(node: NodeProcess, args: readonly string[]): Promise<string> {
 }
 
 interface Books {
-  readonly tps: number
+  /** The transactions per second of each round. */
+  readonly rates: readonly number[]
   readonly cores: readonly number[]
   readonly syncsPerCommit: number
 }
@@ -177,10 +185,14 @@ async function tpcb(nodes: readonly NodeProcess[]): Promise<Books> {
     return all.reduce((sum, s) => sum + s.log.groups, 0)
   }
   const syncsBefore = await syncs()
-  const outs = await run(seconds)
-  const tps = outs.reduce((sum, out) => sum + Number(/tps = ([\d.]+) \(without/.exec(out)?.[1] ?? 0), 0)
-  const cores = nodes.map(({ pid }, i) => (cpuSeconds(pid) - before[i]) / seconds)
-  return { tps, cores, syncsPerCommit: ((await syncs()) - syncsBefore) / (tps * seconds) }
+  const rates: number[] = []
+  for (let round = 0; round < rounds; round++) {
+    const outs = await run(seconds)
+    rates.push(outs.reduce((sum, out) => sum + Number(/tps = ([\d.]+) \(without/.exec(out)?.[1] ?? 0), 0))
+  }
+  const cores = nodes.map(({ pid }, i) => (cpuSeconds(pid) - before[i]) / (rounds * seconds))
+  const commits = seconds * rates.reduce((a, b) => a + b)
+  return { rates, cores, syncsPerCommit: ((await syncs()) - syncsBefore) / commits }
 }
 
 async function books(cluster: ProcessCluster, directory: string): Promise<void> {
@@ -193,8 +205,9 @@ async function books(cluster: ProcessCluster, directory: string): Promise<void> 
   report.row({
     bench: 'cluster',
     row: 'TPC-B',
-    ours: three.tps,
-    peer: one.tps,
+    ours: percentile(three.rates, 0.5),
+    rounds: three.rates,
+    peer: percentile(one.rates, 0.5),
     peerName: 'one node',
     unit: 'tps',
     higherIsBetter: true,

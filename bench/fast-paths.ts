@@ -9,7 +9,7 @@
  */
 import { parseKnobs, probesByLayer } from '../src/base/index.ts'
 import { type Application, applications } from './fast-paths/applications.ts'
-import { compare, deploy } from './fast-paths/deployment.ts'
+import { type Comparison, compare, deploy } from './fast-paths/deployment.ts'
 import { counted, readLeases, timed } from './fast-paths/evidence.ts'
 import { count, describe } from './fast-paths/simulated.ts'
 import { Options, Report } from './report.ts'
@@ -22,9 +22,9 @@ const chosen = <T>(byPath: Readonly<Record<string, T>>): [string, T][] =>
   Object.entries(byPath).filter(([path]) => only?.includes(path) ?? true)
 const off = (path: string): string => (path.includes('=') ? path : `${path}=false`)
 
-function show(path: string, workload: string, [ours, peer]: readonly number[], unit: string): void {
+function show(path: string, workload: string, costs: Comparison, unit: string): void {
   const row = `\`${path.split('=')[0]}\`: ${workload}`
-  report.row({ bench: 'fast-paths', row, ours, peer, peerName: 'Off', unit, higherIsBetter: false })
+  report.row({ bench: 'fast-paths', row, ...costs, peerName: 'Off', unit, higherIsBetter: false })
 }
 
 async function measureCpu(): Promise<void> {
@@ -50,7 +50,7 @@ async function measureCounts(): Promise<void> {
     const without = await (path === readLeases
       ? count({ ...scenario, readLeases: false }, '')
       : count(scenario, off(path)))
-    show(path, describe(scenario), [usual[unit]!, without[unit]!], unit)
+    show(path, describe(scenario), { ours: usual[unit]!, peer: without[unit]! }, unit)
   }
 }
 

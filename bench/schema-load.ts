@@ -33,6 +33,6 @@ export async function schemaLoad(options: Options, report: Report): Promise<void
     peer.push(await cpuOn('standalone'))
     ours.push(await cpuOn('three-nodes'))
   }
-  const cpu = { ours: percentile(ours, 0.5), peer: percentile(peer, 0.5), peerName: 'a standalone node' }
+  const cpu = { ours: percentile(ours, 0.5), rounds: ours, peer: percentile(peer, 0.5), peerName: 'a standalone node' }
   report.row({ bench: 'cluster', row: 'loading a schema: CPU', ...cpu, unit: 's', higherIsBetter: false })
 }

@@ -57,6 +57,7 @@ export async function catalog(name: SystemName, options: Options, report: Report
       bench: 'apps',
       row,
       ours,
+      rounds: ms[1],
       peer,
       peerName: `beside ${sizes[0]} tables`,
       unit: 'ms',

@@ -4,6 +4,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import type { Row } from '../report.ts'
 import { psql, type SystemName, startSystem } from '../systems.ts'
 import type { Application, Session } from './applications.ts'
 
@@ -53,6 +54,8 @@ export async function deploy({ system: name, threads, cacheMiB }: Shape): Promis
   }
 }
 
+export type Comparison = Pick<Row, 'ours' | 'rounds' | 'peer'>
+
 /**
  * Returns the CPU milliseconds of an operation, with the default knobs and with `values`. Each side has its own session, and so
  * its own plans. They take short turns, so that drift affects both. The result is the round with the median ratio.
@@ -62,7 +65,7 @@ export async function compare(
   open: () => Promise<Session>,
   values: string,
   seconds: number,
-): Promise<number[]> {
+): Promise<Comparison> {
   await using on = await open()
   await using off = await open()
   const rounds: number[][] = []
@@ -78,5 +81,6 @@ export async function compare(
   }
   await setKnobs('')
   const warm = rounds.slice(rounds.length >> 2).sort((a, b) => a[1] / a[0] - b[1] / b[0])
-  return warm[warm.length >> 1]
+  const [ours, peer] = warm[warm.length >> 1]
+  return { ours, peer, rounds: warm.map(([cost]) => cost) }
 }

@@ -83,7 +83,8 @@ export function tpchOnThreads(scale: number, rounds: number): Promise<void> {
     const [one, two] = times.map((each) => each.map(median))
     console.log(`  milliseconds: ${one.map((ms, i) => `Q${i + 1} ${ms.toFixed(0)}/${two[i].toFixed(0)}`).join(', ')}`)
     const [before, after] = [geometricMean(one), geometricMean(two)]
-    compare(`TPC-H at scale ${scale}: geometric mean`, 'ms', before, after)
+    const means = times[1][0].map((_, round) => geometricMean(times[1].map((query) => query[round])))
+    compare(`TPC-H at scale ${scale}: geometric mean`, 'ms', before, after, means)
     record({
       row: `TPC-H at scale ${scale}: worst query`,
       peerName: 'One thread',
@@ -96,9 +97,12 @@ export function tpchOnThreads(scale: number, rounds: number): Promise<void> {
     const limit = await machineLimit(systems[1].url, queries)
     record({ row: `TPC-H at scale ${scale}: two clients, unsplit`, peerName: 'One client', ratio: limit })
     console.log(`  two clients that run the same queries unsplit get ${limit.toFixed(2)}× as much done as one`)
-    for (const [i, { url }] of systems.entries()) {
-      const p99 = await readsBeside(url, queries)
-      record({ row: `p99 of point reads beside it, --threads ${i + 1}`, ours: p99, unit: 'ms' })
+    const p99s = systems.map((): number[] => [])
+    for (let round = 0; round < rounds; round++)
+      for (const [i, { url }] of systems.entries()) p99s[i].push(await readsBeside(url, queries))
+    for (const [i, all] of p99s.entries()) {
+      const p99 = median(all)
+      record({ row: `p99 of point reads beside it, --threads ${i + 1}`, ours: p99, rounds: all, unit: 'ms' })
       console.log(`  point reads beside TPC-H, --threads ${i + 1}: p99 ${p99.toFixed(1)} ms (floor 10 ms with threads)`)
     }
   })
@@ -123,9 +127,10 @@ export function sysbenchOnThreads(name: SystemName, seconds: number, rounds: num
       const runs = systems.map((): number[][] => [])
       for (let round = 0; round <= rounds; round++)
         for (const [i, system] of systems.entries()) runs[i].push(await runSysbench(system, workload, seconds))
-      const [one, two] = runs.map((all) => [0, 1, 2].map((at) => median(all.slice(1).map((run) => run[at]))))
-      compare(`${name}, ${workload}`, '/s', one[0], two[0])
-      compare(`${name}, ${workload}: CPU, serial share ${Math.round(100 * two[2])} %`, 'µs', one[1], two[1])
+      const warm = runs.map((all) => [0, 1, 2].map((at) => all.slice(1).map((run) => run[at])))
+      const [one, two] = warm.map((figures) => figures.map(median))
+      compare(`${name}, ${workload}`, '/s', one[0], two[0], warm[1][0])
+      compare(`${name}, ${workload}: CPU, serial share ${Math.round(100 * two[2])} %`, 'µs', one[1], two[1], warm[1][1])
       console.log(
         `  sysbench ${workload}: ${one[0].toFixed(0)} a second without threads, ${two[0].toFixed(0)} with; ` +
           `CPU ${one[1].toFixed(0)} and ${two[1].toFixed(0)} µs, ${(two[1] / one[1]).toFixed(2)}× (floor 1.3×); ` +
@@ -135,6 +140,6 @@ export function sysbenchOnThreads(name: SystemName, seconds: number, rounds: num
   }, name)
 }
 
-function compare(row: string, unit: string, peer: number, ours: number): void {
-  record({ row, ours, unit, peerName: 'One thread', peer, ratio: unit === '/s' ? ours / peer : peer / ours })
+function compare(row: string, unit: string, peer: number, ours: number, rounds: readonly number[]): void {
+  record({ row, ours, rounds, unit, peerName: 'One thread', peer, ratio: unit === '/s' ? ours / peer : peer / ours })
 }

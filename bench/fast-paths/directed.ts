@@ -19,6 +19,7 @@ const statements: Record<string, Case['sql']> = {
     'select sum((select count(*) from product where price = c.id)) from category c where id < 100',
   'top ten of a join':
     'select p.id, m.price from parcel p join product m on m.category = p.route order by weight limit 10',
+  'join on a short string': 'select count(*) from parcel a join parcel b using (label)',
   'head of a drained queue': 'select id from task order by id limit 1',
   'GIN build': 'begin; create index on parcel using gin ((array[depot, route])); rollback',
   'B-tree build': 'create index by_weight on piece (weight, bin); commit; drop index by_weight',

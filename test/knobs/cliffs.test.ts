@@ -5,8 +5,11 @@ import { setKnobs } from '../../src/base/index.ts'
 import { open } from '../../src/client/index.ts'
 import { Mirror } from '../../src/node/threads/mirror.ts'
 import { StatementCache } from '../../src/sql/session/statements/statements.ts'
+import { Memtable } from '../../src/storage/lsm/memtable/memtable.ts'
+import { SimWorld } from '../../src/testing/sim-world.ts'
 import { startGateway } from '../clients/cluster-server.ts'
 import { startOurs } from '../clients/server.ts'
+import { openSimulated } from '../sim/backup/standalone.ts'
 import { accounts, connectTo } from '../sql/threads/sessions.ts'
 import { until } from '../wait.ts'
 
@@ -65,3 +68,47 @@ test('pinnedReads: a transaction reads 50 keys on a worker thread', async (t) =>
   turn(t, 'pinnedReads', false)
   await until('a call for each key', 20_000, async () => (await calls()) >= 50)
 })
+
+/** Returns a simulated standalone node with a flushed table of 200,000 rows. */
+async function loaded() {
+  const world = new SimWorld(1)
+  const disk = world.disk()
+  const io = world.node(disk)
+  const node = (await world.run(() => openSimulated(io, '/data')))!
+  const run = (text: string) => world.run(() => node.db.script(text))
+  await run(`create table item (id int primary key, code text);
+    insert into item select i, md5(i::text) from generate_series(1, 200000) i`)
+  await run('checkpoint')
+  return { disk, run }
+}
+
+for (const [isOn, mebibytes] of [
+  [true, 0],
+  [false, 9],
+] as const)
+  test(`directCommits ${isOn ? 'on' : 'off'}: an index build on 200,000 rows`, async (t) => {
+    turn(t, 'directCommits', isOn)
+    const { disk, run } = await loaded()
+    let logged = 0
+    disk.onOperation = ({ kind, path, length }) => {
+      if (kind === 'write' && !path.endsWith('.table')) logged += length
+      return undefined
+    }
+    await run('create index on item (code)')
+    assert.equal(Math.round(logged / 2 ** 20), mebibytes)
+  })
+
+for (const [isOn, entries] of [
+  [true, 0],
+  [false, 200_000],
+] as const)
+  test(`overlyingLoads ${isOn ? 'on' : 'off'}: an update of 200,000 rows`, async (t) => {
+    turn(t, 'overlyingLoads', isOn)
+    const { run } = await loaded()
+    const { mock } = t.mock.method(Memtable.prototype, 'apply')
+    await run('update item set code = upper(code)')
+    assert.equal(
+      mock.calls.reduce((sum, call) => sum + call.arguments[2], 0),
+      entries,
+    )
+  })

@@ -415,7 +415,14 @@ export class SimCluster implements AsyncDisposable {
     return this.#pump.track(`decommission(${node})`, async () => {
       // The node that was asked first may leave or crash meanwhile.
       const another = () => this.#nodes.find((n) => n.up && !n.paused && n !== leaving) ?? this.#anyNode()
-      await another().decommissioning!.start(node)
+      for (let asked = another(); ; asked = another()) {
+        try {
+          await asked.run(() => asked.decommissioning!.start(node))
+          break
+        } catch (error) {
+          if (asked.up) throw error
+        }
+      }
       while (another().opened.opened.membership.get(node)?.state !== 'left') await this.#pause(10 * pollMicros)
       if (leaving.up) leaving.kill()
     })
@@ -673,7 +680,7 @@ export class SimCluster implements AsyncDisposable {
       try {
         if (place === undefined || place.leader === 0)
           throw new DbError('object_not_in_prerequisite_state', 'the partition has no leader')
-        await this.#node(place.leader).opened.opened.controller.changes.run(change(place.id))
+        await this.#node(place.leader).run(({ opened }) => opened.controller.changes.run(change(place.id)))
         return
       } catch (error) {
         const passing =

@@ -204,6 +204,17 @@ export class SimNode {
     return new SimChannel(new EmbeddedChannel(life.io, database, 'lattice', 'lattice', 'test'), life)
   }
 
+  /** Runs work inside the node. Raises connection_failure if the node goes down first, since the work then never ends. */
+  run<T>(work: (opened: OpenedClusterDatabase) => Promise<T>): Promise<T> {
+    return new Promise((done, fail) => {
+      const { onOver } = this.#alive()
+      const lost = (): void => fail(this.#down())
+      const running = work(this.opened)
+      onOver.add(lost)
+      running.then(done, fail).finally(() => onOver.delete(lost))
+    })
+  }
+
   /** The power goes: what was not synced is lost, torn or reordered. */
   crash(): void {
     this.#alive().io.crash()

@@ -93,6 +93,8 @@ async function calibrate(): Promise<Costs> {
     await cluster.form()
     const client = await connect(cluster.node(1))
     await client.query('alter system set lattice.auto_split = off')
+    // A follower with a read lease sends no request, which would leave nothing to measure.
+    await client.query('alter system set lattice.read_leases = off')
     await client.query(
       `create table t (id int primary key, v int); insert into t select generate_series(0, ${rows - 1}), 0`,
     )

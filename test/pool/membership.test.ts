@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import { open } from '../../src/client/index.ts'
 import { channelGossip } from '../../src/cluster/index.ts'
 import { sealEntry } from '../../src/cluster/info.ts'
+import { Decommissioning } from '../../src/node/cluster/decommission.ts'
+import { leavingKey } from '../../src/node/pool/pool-map.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { finish } from '../sim/replicas/replicas.ts'
 import { eventually } from './scenario.ts'
@@ -199,6 +201,19 @@ test('a removal completes although the node that was asked crashes', async () =>
   await cluster.until(() => cluster.opened(1).opened.membership.get(2)?.state === 'draining')
   await cluster.advance('100ms')
   assert.equal(cluster.opened(1).opened.membership.get(2)?.state, 'draining')
+  await cluster.crash(1)
+  await removal
+  assert.deepEqual(cluster.alive, [3, 4, 5, 6, 7])
+})
+
+test('a removal completes although the node that was asked crashes before it has gossiped the request', async (t) => {
+  await using cluster = await simCluster({ nodes: 7 })
+  const { membership } = cluster.opened(1).opened
+  const { publish } = membership
+  t.mock.method(membership, 'publish', (key, value) => key !== leavingKey(2) && publish.call(membership, key, value))
+  const request = t.mock.method(Decommissioning.prototype, 'start')
+  const removal = cluster.decommission(2)
+  await request.mock.calls[0].result
   await cluster.crash(1)
   await removal
   assert.deepEqual(cluster.alive, [3, 4, 5, 6, 7])

@@ -44,8 +44,11 @@ export class Decommissioning {
     this.#opened = opened
     this.#quorum = quorum.node
     rpc.serve(opened.transport, async (request) => {
-      if (request.act === 'drain') await drain(opened)
-      else await this.start(request.node)
+      if (request.act === 'decommission') return await this.start(request.node)
+      // The node that was asked may crash before it has gossiped this, and the controller needs it to take over.
+      const { membership, host } = opened
+      membership.publish(leavingKey(host.nodeId), membership.self.incarnation)
+      await drain(opened)
     })
     this.#adoption = new PeriodicTask(opened.store.io, 'adoption of decommissions', adoptMs, () =>
       this.#adopt(),

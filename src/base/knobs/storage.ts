@@ -4,6 +4,10 @@ import { fastPath, threshold } from './knob.ts'
 export const storageKnobs = {
   /** Shadowed keys that scans pass between two checks for a read-triggered compaction. */
   readCompactionKeys: threshold(100_000, 2_000),
+  /** Share of its files that a rewrite must free of excised blocks. At a quarter, it writes at most three bytes for each one freed. */
+  minExcisedShare: threshold(0.25, 0.01),
+  /** A rewrite that frees less is not worth its syncs. */
+  minExcisedBytes: threshold(256 << 10, 1),
   /** A linear model predicts a key's block in an SSTable. */
   learnedIndex: fastPath(),
   /** Scans remember and skip spans of deleted keys. */
@@ -145,6 +149,7 @@ export const storageKnobs = {
 export const storageProbes = [
   'loadThrottled',
   'readCompaction',
+  'excisedRewrite',
   'scanBypassedCache',
   'learnedIndex',
   'deadSpans',

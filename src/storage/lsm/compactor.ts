@@ -10,6 +10,7 @@ import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { mergeTables, type Piece } from './compaction/merge.ts'
 import { type LevelInput, type Levels, overlapping, type Pick, type PickRules } from './compaction/pick.ts'
+import { pickExcised } from './compaction/pick-excised.ts'
 import { ReadCompactions } from './compaction/read-compactions.ts'
 import { cutSlices, readPiece, type Slice } from './compaction/slice.ts'
 import { type Picker, pickers } from './compaction/strategy.ts'
@@ -59,6 +60,7 @@ export class Compactor {
     const pick =
       this.#damagedPick() ??
       this.#picker.next(this.#levels(), this.#collected(), applied) ??
+      pickExcised(this.#set.version.levels) ??
       this.forReads.pick(this.#levels())
     if (pick === undefined) {
       for (const [storage, at] of this.vacuumed) if (at <= this.#collected()) this.vacuumed.delete(storage)

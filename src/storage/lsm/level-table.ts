@@ -14,12 +14,19 @@ export class LevelTable {
   readonly file: TableFile
   readonly start: BoundView
   readonly end: BoundView
+  #visibleBytes: number | undefined
 
   constructor(meta: TableMeta, file: TableFile) {
     this.meta = meta
     this.file = file
     this.start = boundView(meta.start)
     this.end = boundView(meta.end)
+  }
+
+  /** Stored bytes of the blocks that overlap the visible range. */
+  get visibleBytes(): number {
+    this.#visibleBytes ??= this.file.bytesOfBlocks(this.#blockOf(this.start), this.#blockOf(this.end))
+    return this.#visibleBytes
   }
 
   /** Bytes and versions of the visible blocks that overlap the span. */
@@ -43,10 +50,9 @@ export class LevelTable {
 
   #blocks({ start, end }: Span): { bytes: number; entries: number } {
     const { file } = this
-    const blockOf = (key: Uint8Array) => file.blockOf(boundView(key).view, 0, key.length, Number.MAX_SAFE_INTEGER)
-    const last = end === undefined ? file.index.count - 1 : blockOf(end)
+    const last = end === undefined ? file.index.count - 1 : this.#blockOf(boundView(end))
     const sum = { bytes: 0, entries: 0 }
-    for (let block = blockOf(start); block <= last; block++) {
+    for (let block = this.#blockOf(boundView(start)); block <= last; block++) {
       sum.bytes += file.index.stored[block]
       sum.entries += file.index.entries[block]
     }
@@ -55,10 +61,11 @@ export class LevelTable {
 
   /** Returns whether [start, end) covers one of the file's blocks. */
   coversBlock(start: BoundView, end: BoundView): boolean {
-    const { file } = this
-    if (!reaches(this, this, start, end)) return false
-    const first = file.blockOf(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
-    return file.blockOf(end.view, 0, end.length, Number.MAX_SAFE_INTEGER) > first + 1
+    return reaches(this, this, start, end) && this.#blockOf(end) > this.#blockOf(start) + 1
+  }
+
+  #blockOf({ view, length }: BoundView): number {
+    return this.file.blockOf(view, 0, length, Number.MAX_SAFE_INTEGER)
   }
 
   overlaps(span: Span): boolean {

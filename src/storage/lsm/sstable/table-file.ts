@@ -126,6 +126,12 @@ export class TableFile {
     return this.#file instanceof ColdFile ? this.#file.stub.object : undefined
   }
 
+  /** Stored bytes of the blocks from `first` to `last`, both included. */
+  bytesOfBlocks(first: number, last: number): number {
+    const { offset, stored } = this.index
+    return offset[last] + stored[last] - offset[first]
+  }
+
   /** The offsets of the blocks that hold only tables and indexes. Undefined if there are none. */
   coldRange(): [start: number, end: number] | undefined {
     const { count, offset, stored } = this.index

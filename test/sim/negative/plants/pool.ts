@@ -129,4 +129,26 @@ export const poolPlants: readonly Plant[] = [
     test: 'src/testing/slow-commits.test.ts',
     guards: /exceed the cache, without/,
   },
+  {
+    name: 'decommission-not-announced',
+    breaks: 'Only the node that was asked gossips a decommission, so its crash leaves the other draining.',
+    edits: [
+      {
+        file: 'node/cluster/decommission.ts',
+        find: 'membership.publish(leavingKey(host.nodeId), membership.self.incarnation)\n      await drain',
+        replace: 'await drain',
+      },
+    ],
+    wishes: {},
+    test: 'test/pool/membership.test.ts',
+    guards: /before it has gossiped/,
+  },
+  {
+    name: 'simulated-operation-outlives-node',
+    breaks: 'An operation on a simulated cluster waits for a node that has crashed.',
+    edits: [{ file: 'testing/sim-node.ts', find: 'onOver.add(lost)\n      running', replace: 'running' }],
+    wishes: {},
+    test: 'src/testing/interrupted-operations.test.ts',
+    guards: /fails at once when the leader crashes/,
+  },
 ]

@@ -25,6 +25,14 @@ export const storagePlants: readonly Plant[] = [
     guards: /no flush divides/,
   },
   {
+    name: 'excised-bytes-kept',
+    breaks: 'An idle store never rewrites the SSTables that a discard has narrowed.',
+    edits: [{ file: 'storage/lsm/compactor.ts', find: 'pickExcised(this.#set.version.levels) ??', replace: '' }],
+    wishes: {},
+    test: 'src/storage/lsm/compaction/pick-excised.test.ts',
+    guards: /frees the space of discarded spans/,
+  },
+  {
     name: 'learned-index-unbounded',
     breaks: 'A segment of the learned index takes words that its line does not fit.',
     edits: [{ file: 'storage/lsm/sstable/learned-index.ts', find: 'if (low > high) break', replace: '' }],

@@ -20,6 +20,8 @@ export const serviceKnobs = {
   silentNodeChecks: threshold(5, 4),
   /** A client prefers the nodes whose round trip is within this of the shortest. */
   nearNodeMs: threshold(15, 5),
+  /** Rounds of health checks after which a client measures the far nodes again. */
+  farNodeChecks: threshold(20, 2),
   /** Reading from the socket pauses above this many unread bytes. */
   publisherReadAheadBytes: threshold(1 << 20, 4096),
   /** Replication data that is decoded without yielding. */

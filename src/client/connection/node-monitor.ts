@@ -27,6 +27,7 @@ export class NodeMonitor {
   readonly #connections = new Set<Connection>()
   readonly #task: PeriodicTask
   #nearestMs = Number.POSITIVE_INFINITY
+  #rounds = 0
 
   constructor(io: Io) {
     this.#io = io
@@ -73,6 +74,8 @@ export class NodeMonitor {
 
   #round(): void {
     const [due, known] = [new Set<NodeCheck>(), new Set<NodeCheck>()]
+    // A node that was busy when it was measured looks far, and then has no connection that would keep it checked.
+    const checksFar = ++this.#rounds % knobs.farNodeChecks === 0
     for (const [hostsOf, connections] of Map.groupBy(this.#connections, ({ hosts }) => hosts)) {
       const hosts = hostsOf()
       if (hosts.length < 2 || hosts.some(({ host }) => host.startsWith('/'))) continue
@@ -83,6 +86,7 @@ export class NodeMonitor {
         known.add(check)
         if (isInDoubt || check.isSuspect || check.roundTripMs === undefined || used.includes(check)) due.add(check)
       }
+      if (checksFar) for (const host of hosts) if (this.isFar(host)) due.add(this.#checkOf(host))
       if (checks.some(({ condition, missedRounds }) => condition === 'well' && missedRounds <= 2))
         for (const connection of connections) if (this.sickness(connection.host) === 2) this.#sever(connection)
     }

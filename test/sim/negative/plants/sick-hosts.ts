@@ -29,6 +29,12 @@ export const sickHostPlants: readonly Plant[] = [
     find: 'this.sickness(connection.host) === 2',
     replace: 'false',
   }),
+  guardedBy('src/client/connection/node-monitor.test.ts')(
+    'busy-node-stays-far',
+    'A client never measures a node again that has seemed far.',
+    /does not stay far/,
+    { file: 'client/connection/node-monitor.ts', find: 'if (checksFar)', replace: 'if (false)' },
+  ),
   sick('advisory-lease-unchecked', 'A commit relies on an advisory lock after its lease.', /under its lost advisory/, {
     file: 'sql/session/transaction/transaction-block.ts',
     find: 'if (session.advisory.confirm(tx) === WAIT) return WAIT',

@@ -249,6 +249,7 @@ export const serviceProbes = [
   'requestResumed',
   'blockReplayedForLostLock',
   'silentNodeLeft',
+  'farNodeChecked',
   'responseRebuilt',
   'sharedLiveBinding',
   'liveReadsWidened',

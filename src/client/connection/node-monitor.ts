@@ -86,7 +86,11 @@ export class NodeMonitor {
         known.add(check)
         if (isInDoubt || check.isSuspect || check.roundTripMs === undefined || used.includes(check)) due.add(check)
       }
-      if (checksFar) for (const host of hosts) if (this.isFar(host)) due.add(this.#checkOf(host))
+      if (checksFar)
+        for (const host of hosts.filter((one) => this.isFar(one))) {
+          probe('farNodeChecked')
+          due.add(this.#checkOf(host))
+        }
       if (checks.some(({ condition, missedRounds }) => condition === 'well' && missedRounds <= 2))
         for (const connection of connections) if (this.sickness(connection.host) === 2) this.#sever(connection)
     }

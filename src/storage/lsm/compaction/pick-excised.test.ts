@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { simIo } from '../../../testing/index.ts'
 import { scan, span, write } from '../../engine.conformance.ts'
 import { openEngine } from '../lsm-engine.ts'
+import { pickExcised } from './pick-excised.ts'
 
 const key = (row: number) => `rows${String(row).padStart(4, '0')}`
 const rows = (from: number, to: number) => span(key(from), key(to))
@@ -66,4 +67,27 @@ for (const compaction of ['leveled', 'size-tiered'] as const) {
       assert.deepEqual(await scan(engine, all, 2), expected)
       assert.equal(expected.length, 3999)
     }))
+}
+
+/** Describes an SSTable that a discard has narrowed to half of its file. */
+const halfExcised = (bytes: number, state = {}) => ({
+  meta: { start: key(0), end: key(1) },
+  visibleBytes: bytes / 2,
+  file: { index: { count: 1 }, bytesOfBlocks: () => bytes, damagedBlocks: new Set(), ...state },
+})
+
+for (const level of [0, 1]) {
+  const pickAmong = (...tables) => pickExcised(level === 0 ? [tables, []] : [[], tables])?.upper
+
+  test(`level ${level}: a rewrite for space frees at least 256 KiB`, () => {
+    const table = halfExcised(512 << 10)
+    assert.deepEqual(pickAmong(table), [table.meta])
+    assert.equal(pickAmong(halfExcised((512 << 10) - 2)), undefined)
+  })
+
+  test(`level ${level}: cold and damaged files are not rewritten for space`, () => {
+    assert.notEqual(pickAmong(halfExcised(1 << 20)), undefined)
+    assert.equal(pickAmong(halfExcised(1 << 20, { coldObject: 'object' })), undefined)
+    assert.equal(pickAmong(halfExcised(1 << 20, { damagedBlocks: new Set([0]) })), undefined)
+  })
 }

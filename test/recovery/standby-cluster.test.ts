@@ -14,6 +14,13 @@ const state = `select sum(balance)::int as total, md5(string_agg(a::text, ',' or
   (select count(*)::int from transfer) as transfers, (select count(*)::int from visit) as visits from account a`
 const stateOf = async (db: Client) => (await db.query(state)).rows[0]
 
+/** A quorum table starts on the first node, and needs that node until its ranges have moved. */
+async function replicatedVisits(url: string): Promise<void> {
+  await using db = await open(url)
+  const replicas = "select from lattice_ring where relname = 'visit' and ranges = 1024 and next_ranges is null"
+  await until('3 replicas of the visits', 60_000, async () => (await db.query(replicas)).rows.length === 3)
+}
+
 test('a standby cluster shows whole transactions on every node, and takes writes after its promotion', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-standby-cluster-'))
   const archive = join(directory, 'archive')
@@ -54,6 +61,7 @@ test('a standby cluster shows whole transactions on every node, and takes writes
   await follow(2)
   await db.script('alter table account alter balance type bigint, add note text; create index on account (balance)')
   await follow(3)
+  for (const node of standby.nodes.values()) await replicatedVisits(node.url)
   const replaying = await standby.leader(2)
   const [second, third] = [1, 2, 3].filter((node) => node !== replaying)
   await standby.node(replaying).end('SIGKILL')

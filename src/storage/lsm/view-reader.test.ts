@@ -24,13 +24,19 @@ async function start(t: TestContext) {
   const reader = new ThreadCalls<ReaderCalls>(thread.calls)
   /** The ids of the memtables that the reader has not released, oldest first. */
   const memtables = new Set<number>()
+  /** The numbers of the files that the reader has not released. */
+  const files = new Set<number>()
   const views = engine.publishViews((view) => {
     for (const { id } of view.newMemtables) memtables.add(id)
+    for (const { number } of view.newFiles) files.add(number)
     thread.updates.post(view)
   })
   reader.serve<ViewSource>({
     releaseMemtable: (id) => void (memtables.delete(id) && views.releaseMemtable(id)),
-    releaseFile: (number) => views.releaseFile(number),
+    releaseFile: (number) => {
+      files.delete(number)
+      views.releaseFile(number)
+    },
     read: (...range) => views.read(...range),
   })
   t.after(async () => {
@@ -52,7 +58,7 @@ async function start(t: TestContext) {
     }
   }
   await commit(2 * period)
-  return { engine, reader, commit, directory, memtables }
+  return { engine, reader, commit, directory, memtables, files }
 }
 
 test('reads equal the model during inserts, flushes, compactions and eviction', async (t) => {
@@ -68,11 +74,16 @@ test('reads equal the model during inserts, flushes, compactions and eviction', 
 })
 
 test('an open scan keeps its memtables and files', async (t) => {
-  const { engine, reader, commit, memtables } = await start(t)
+  const { engine, reader, commit, memtables, files } = await start(t)
   await engine.flush()
   await commit(1)
   const scanned = Math.max(...memtables)
   await reader.call('openScan')
+  const opened = new Set(files)
+  await engine.flush()
+  await engine.compact()
+  await reader.call('readUntil', 0)
+  assert.ok(!files.isDisjointFrom(opened), 'the reader has released the files of the scan')
   for (let round = 0; round < 12; round++) {
     await commit(5)
     await engine.flush()

@@ -30,6 +30,12 @@ for (const [kind, create] of Object.entries({ merging, 'grow-only': growOnly }))
     const { store } = await here.store('t')
     await using snapshot = await here.client.begin({ isolation: 'repeatable read' })
     await snapshot.script("select from t limit 1; insert into t values (0, 1, 'b1', 1)")
+    const assertEqualsScan = async (rows: ReturnType<typeof rowsOf>, where: string) =>
+      assert.deepEqual(
+        await rows(`select * from t where ${where} order by id`),
+        await rows(`select * from t where (${where})::int = 1 order by id`),
+        `SEED=${seed}: ${where}`,
+      )
     for (let i = 0; i < 24; i++) {
       const [id, a] = [draw.below(5) + 1, draw.below(5)]
       const changes = [
@@ -54,14 +60,10 @@ for (const [kind, create] of Object.entries({ merging, 'grow-only': growOnly }))
         'n = 1',
       ])
       assert.ok(await isIndexed(where), where)
-      for (const rows of [here.client, snapshot].map(rowsOf))
-        assert.deepEqual(
-          await rows(`select * from t where ${where} order by id`),
-          await rows(`select * from t where (${where})::int = 1 order by id`),
-          `SEED=${seed}: ${where}`,
-        )
+      for (const rows of [here.client, snapshot].map(rowsOf)) await assertEqualsScan(rows, where)
     }
     await here.rows('insert into t values (9000, 500)')
+    await assertEqualsScan(rowsOf(here.client), 'a = 500')
     const plan = await rowsOf(here.client)('explain analyze select * from t where a = 500')
     assert.match(plan.join(), /actual.* rows=1\b.*Index: t_a_b_idx/)
     assert.doesNotMatch(plan.join(), /Removed by Filter: [1-9]/)

@@ -226,7 +226,8 @@ const hybrid = `select count(*)::int from shops
 test('the planner intersects indexes only where that is cheaper', async () => {
   await using db = await withPostgis()
   await db.script(
-    `${shops}; insert into shops select id + 6000 * n, at, about, kind from shops, generate_series(1, 5) n`,
+    `${shops}; alter table shops set (autovacuum_enabled = false);
+    insert into shops select id + 6000 * n, at, about, kind from shops, generate_series(1, 5) n`,
   )
   const inputs = async (query: string) =>
     (await planOf(db, query)).match(/(?<=Index (Key Scan using|Intersection on) )\w+/g)

@@ -58,8 +58,10 @@ export const sqlKnobs = {
   catalogCopyRetryMs: threshold(5_000, 500),
   /** The event loop runs between chunks of this many characters. */
   catalogCopyChunkLength: threshold(256 * 1024, 4096),
-  /** How long an estimate of a table's size is used again. */
+  /** The longest time for which an estimate of a table's size is used again. */
   tableSizeCacheMicros: threshold(1_000_000, 0),
+  /** A lower bound of the time that a load takes for each row. It limits the age of the estimates in a new plan. */
+  minRowWriteMicros: threshold(1, 0),
   /** Interval between rounds of automatic ANALYZE. */
   autoAnalyzeMs: threshold(15_000, 2_000),
   /** Tables without a local write that such a round also checks. */
@@ -134,4 +136,5 @@ export const sqlProbes = [
   'commitInterrupted',
   'replayValuesKept',
   'autoAnalyzeCheck',
+  'tableSizeRefreshed',
 ] as const

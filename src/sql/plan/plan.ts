@@ -21,7 +21,7 @@ import type { MovableQuery } from '../execute/operators/movable.ts'
 import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
-import { ObservedRows } from './cost/observed-rows.ts'
+import { ObservedRows, type RowEstimator } from './cost/observed-rows.ts'
 import { withRemoteQuery } from './distributed/remote-query.ts'
 import { type Planner, planClusterRead, planParallelRead } from './heavy-reads.ts'
 import { planQuery } from './plan-query.ts'
@@ -61,7 +61,7 @@ export function makePlan(
   context: BindContext,
   query: Query,
   tables: Tables,
-  rows: (oid: number) => number | undefined,
+  rows: RowEstimator,
   explained = false,
   setUpFragment?: (builder: PlanBuilder) => void,
 ): Plan {

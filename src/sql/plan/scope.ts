@@ -18,7 +18,7 @@ import { isReadable } from '../types/container/record.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
 import { isCorrelated } from './correlation.ts'
-import { ObservedRows } from './cost/observed-rows.ts'
+import { ObservedRows, type RowEstimator } from './cost/observed-rows.ts'
 import { RowWidths } from './cost/row-widths.ts'
 import type { FragmentInputs } from './distributed/fragment-inputs.ts'
 import type { Node } from './expressions/compile.ts'
@@ -119,13 +119,13 @@ export class PlanBuilder {
   readonly partialQueries = new Set<Query>()
 
   readonly tables: Tables
-  readonly rows: (oid: number) => number | undefined
+  readonly rows: RowEstimator
   /** The execution that runs the plan now, for code that is not handed it (aggregates' functions). */
   running: Execution | undefined
   readonly #registerTypes = new Map<number, Type>()
   readonly #recorders: Set<number>[] = []
 
-  constructor(context: BindContext, tables: Tables, rows: (oid: number) => number | undefined, explained = false) {
+  constructor(context: BindContext, tables: Tables, rows: RowEstimator, explained = false) {
     this.context = context
     this.tables = tables
     this.rows = rows

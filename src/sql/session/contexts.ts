@@ -49,7 +49,7 @@ export interface CatalogAccess extends Shared<'catalog' | 'names' | 'rights' | '
 }
 
 export interface Planning extends CatalogAccess, Shared<'tables'> {
-  readonly tableRows: PlanBuilder['tableRows']
+  readonly tableRows: PlanBuilder['rows']
   bindContext(text: string, parameters: ParameterTypes): BindContext
   planBuilder(context: BindContext): PlanBuilder
 }

@@ -1,19 +1,28 @@
 /** Table sizes for the planner. */
 
-import { knobs } from '../../base/index.ts'
+import { knobs, probe } from '../../base/index.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { storageSpan } from '../execute/tables.ts'
+import type { RowEstimator } from '../plan/cost/observed-rows.ts'
 import { tablePlanners } from '../plan/table-planner.ts'
 import type { CallContext } from './contexts.ts'
 
+/** The time in which a load could double a table. A new plan must not use an older estimate. */
+function freshMicros(entries: number): number {
+  return entries * knobs.minRowWriteMicros
+}
+
 /** Returns a function that asks a table's method for its approximate row count. */
-export function rowEstimator(session: CallContext): (oid: number) => number | undefined {
+export function rowEstimator(session: CallContext): RowEstimator {
   const sizes = new Map<number, { readonly entries: number; readonly at: number }>()
   /** Uses the engine's metadata, or ANALYZE's count if this node lacks a replica. */
-  const storedRows = (relation: RelationDescriptor): number | undefined => {
+  const storedRows = (relation: RelationDescriptor, mayLag: boolean): number | undefined => {
     const now = session.clock.monotonicMicros()
     const known = sizes.get(relation.storage)
-    if (known !== undefined && now - known.at < knobs.tableSizeCacheMicros) return known.entries
+    if (known !== undefined && now - known.at < knobs.tableSizeCacheMicros) {
+      if (mayLag || now - known.at < freshMicros(known.entries)) return known.entries
+      probe('tableSizeRefreshed')
+    }
     // Storages come and go.
     if (sizes.size >= knobs.maxCachedTableSizes) sizes.clear()
     const span = storageSpan(relation.storage)
@@ -22,10 +31,12 @@ export function rowEstimator(session: CallContext): (oid: number) => number | un
     sizes.set(relation.storage, { entries, at: now })
     return entries
   }
-  return (oid) => {
+  return (oid, mayLag = false) => {
     const { catalog, participants } = session
     const relation = catalog.relation(oid)
     if (relation === undefined || relation.storage === 0) return undefined
-    return tablePlanners.of(relation).estimateRows({ catalog, participants, storedRows }, relation)
+    return tablePlanners
+      .of(relation)
+      .estimateRows({ catalog, participants, storedRows: (stored) => storedRows(stored, mayLag) }, relation)
   }
 }

@@ -13,7 +13,8 @@ import type { RowObserver } from '../../execute/join/join.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Entry, Query } from '../../query.ts'
 
-type RowEstimator = (oid: number) => number | undefined
+/** @param mayLag accepts a cached estimate that a load may have outdated */
+export type RowEstimator = (oid: number, mayLag?: boolean) => number | undefined
 
 /** What the executions of one statement have seen. A signature identifies a set of relations with their conditions. */
 interface History {
@@ -29,6 +30,8 @@ const histories = new WeakMap<Query, History>()
 export class ObservedRows {
   /** Set when an execution has corrected an estimate of this plan. */
   #outdated = false
+  /** The sizes that this plan assumes, by OID. */
+  #tableRows: Map<number, number | undefined> | undefined
   /** For each small table, a test of whether it has grown. */
   #smallTables: Map<number, () => boolean> | undefined
   #usesSinceCheck = 0
@@ -78,11 +81,14 @@ export class ObservedRows {
 
   /** Returns a table's estimated size, on which the plan depends from now on. */
   tableRows(oid: number, estimator: RowEstimator): number | undefined {
+    const assumed = (this.#tableRows ??= new Map<number, number | undefined>())
+    if (assumed.has(oid)) return assumed.get(oid)
     const rows = estimator(oid)
+    assumed.set(oid, rows)
     if (rows !== undefined && rows < knobs.maxWatchedTableRows)
       (this.#smallTables ??= new Map()).set(
         oid,
-        () => (estimator(oid) ?? 0) > knobs.replanGrowthFactor * Math.max(rows, 20),
+        () => (estimator(oid, true) ?? 0) > knobs.replanGrowthFactor * Math.max(rows, 20),
       )
     return rows
   }

@@ -50,7 +50,7 @@ export class PlanContext implements PlanBorrower {
     return this.session.catalog === this.#committed.catalog ? this.#committed : this.session
   }
 
-  readonly tableRows = (oid: number): number | undefined => this.session.tableRows(oid)
+  readonly tableRows: Planning['tableRows'] = (oid, mayLag) => this.session.tableRows(oid, mayLag)
 
   bindContext(text: string, parameters: ParameterTypes): BindContext {
     return {

@@ -64,4 +64,12 @@ export const catalogPlants: readonly Plant[] = [
     test: 'test/sql/resources/catalog-background.test.ts',
     guards: /visit few/,
   },
+  {
+    name: 'table-size-predates-load',
+    breaks: 'A new plan uses the size that a table had before a load.',
+    edits: [{ file: 'sql/session/row-estimates.ts', find: 'if (mayLag ||', replace: 'if (true ||' }],
+    wishes: {},
+    test: 'test/sql/growing-tables.test.ts',
+    guards: /right after a load/,
+  },
 ]

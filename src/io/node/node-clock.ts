@@ -8,22 +8,22 @@
 import type { Clock } from '../ports.ts'
 import { monotonicMs, wallMs } from './real-timers.ts'
 
-export class NodeClock implements Clock {
-  #millis = 0
-  #since = Number.NEGATIVE_INFINITY
+/** The last millisecond seen. A thread's clocks share it, so that two embedded databases agree on which write was later. */
+const tick = { millis: 0, since: Number.NEGATIVE_INFINITY }
 
+export class NodeClock implements Clock {
   wallMicros(): number {
     const now = monotonicMs()
-    let within = now - this.#since
+    let within = now - tick.since
     if (within >= 1) {
       const millis = wallMs()
-      if (millis !== this.#millis) {
-        this.#millis = millis
-        this.#since = now
+      if (millis !== tick.millis) {
+        tick.millis = millis
+        tick.since = now
         within = 0
       }
     }
-    return this.#millis * 1000 + (within >= 1 ? 999 : Math.floor(within * 1000))
+    return tick.millis * 1000 + (within >= 1 ? 999 : Math.floor(within * 1000))
   }
 
   monotonicMicros(): number {

@@ -8,6 +8,7 @@ import { DbError } from '../../base/index.ts'
 import type { CpuJob, Socket } from '../ports.ts'
 import { blockBytes } from './disk/block-size.ts'
 import { nodeIo, nodeLog } from './index.ts'
+import { NodeClock } from './node-clock.ts'
 import { WorkerPool } from './worker-pool.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'lattice-io-'))
@@ -33,6 +34,12 @@ test('clocks advance and the wall clock is now', () => {
     assert.ok(now >= last)
     last = now
   }
+})
+
+test('a later reading of another clock in this thread is not earlier', () => {
+  let inversions = 0
+  for (let i = 0; i < 10_000; i++) if (io.clock.wallMicros() > new NodeClock().wallMicros()) inversions++
+  assert.equal(inversions, 0)
 })
 
 test("files and directories are their owner's alone", { skip: process.platform === 'win32' && 'posix' }, async () => {

@@ -38,4 +38,18 @@ export const embeddingPlants: readonly Plant[] = [
     'done(true)',
     'done(false)',
   ),
+  {
+    name: 'clocks-of-a-thread-disagree',
+    breaks: 'Each database counts the microseconds of a millisecond from its own first reading.',
+    edits: [
+      {
+        file: 'io/node/node-clock.ts',
+        find: 'implements Clock {',
+        replace: 'implements Clock { constructor() { tick.millis = 0; tick.since = Number.NEGATIVE_INFINITY }',
+      },
+    ],
+    wishes: {},
+    test: 'src/io/node/node-io.test.ts',
+    guards: /another clock/,
+  },
 ]

@@ -14,6 +14,7 @@
 import { appendFileSync, createWriteStream, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { builtPackage } from './runner/built-package.ts'
 import { Checkpoint } from './runner/checkpoint.ts'
 import {
   batchesOf,
@@ -51,6 +52,9 @@ const batches = [
 const count = batches.flat().length
 console.log(`${asked.join(', ')}: ${count} files`)
 mkdirSync(join(root, '.tmp'), { recursive: true })
+
+// A few spawned processes do not repay the build.
+if (batches.flat().filter(startsServers).length >= 8) process.env.LATTICE_TEST_BUILD = builtPackage(root)
 
 // Against PostgreSQL itself, the tests of our own features skip themselves.
 const report = new Report(count, console.log, process.env.PGURL === undefined ? allowedSkips() : undefined, checkpoint)

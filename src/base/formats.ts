@@ -27,10 +27,10 @@ export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
   directory: { title: 'data directory', current: 4, oldest: 3, media: ['disk'] },
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
-  /** Version 5 adds columnar blocks, and 6 blocks with one timestamp. An SSTable without either is written as version 4. */
-  sstable: { title: 'SSTable', current: 6, oldest: 3, media: ['disk'] },
-  /** The blocks of a bulk load, in the parts and chunks of a large commit. */
-  tableSegment: { title: 'SSTable segment', current: 1, oldest: 1, media: ['disk', 'peer'] },
+  /** Version 5 adds columnar blocks of time series, 6 blocks with one timestamp, and 7 column blocks. An SSTable without any is written as version 4. */
+  sstable: { title: 'SSTable', current: 7, oldest: 3, media: ['disk'] },
+  /** The blocks of a bulk load, in the parts and chunks of a large commit. Version 2 adds column blocks. */
+  tableSegment: { title: 'SSTable segment', current: 2, oldest: 1, media: ['disk', 'peer'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },
   /** Versions, counts and state in a key-value store. A directory records at most one of these, which selects its engine. */
   sqliteStore: { title: 'SQLite store', current: 1, oldest: 1, media: ['engine'] },

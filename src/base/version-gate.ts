@@ -80,6 +80,7 @@ export const since = {
   changeRecords: 7,
   commitPositions: 7,
   sequenceSites: 7,
+  columnBlocks: 7,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

@@ -29,6 +29,7 @@ import { AutoAnalyze } from '../sql/background/auto-analyze.ts'
 import { DefinitionRepair } from '../sql/background/definition-repair.ts'
 import { IndexRefresh } from '../sql/background/index-refresh.ts'
 import { tableCompression } from '../sql/background/table-compression.ts'
+import { tableShapes } from '../sql/background/table-shapes.ts'
 import { TemporaryDependents } from '../sql/background/temporary-dependents.ts'
 import { utilityFields, utilityPortal } from '../sql/commands/dispatch.ts'
 import { endTemporaryTables } from '../sql/commands/on-commit.ts'
@@ -88,6 +89,7 @@ export async function openDatabase(
       (opened) => new Reclaimer(opened),
       (opened) => new TimeSeriesService(opened),
       tableCompression,
+      tableShapes,
       (opened) => new UsageCounters(opened.io.clock),
       (opened) => new IndexUse(opened.io.clock),
       (opened, given) => new Diagnostics(opened, given.directory),

@@ -15,6 +15,7 @@
 import type { DbError, Step, Timestamp } from '../base/index.ts'
 import type { ColumnKind } from '../encoding/index.ts'
 import type { Codec } from './codec-names.ts'
+import type { ColumnBlock } from './column-block.ts'
 import type { EngineView, SharedCache, ViewSubscription } from './engine-view.ts'
 import type { Resealable } from './resealable.ts'
 
@@ -22,6 +23,8 @@ import type { Resealable } from './resealable.ts'
 export interface Slab {
   readonly bytes: Uint8Array
   readonly view: DataView
+  /** Set if it holds the keys of a column block. Only a caller that accepts columns gets such a slab. */
+  readonly columns?: ColumnBlock | undefined
 }
 
 /** Half-open range of keys: start ≤ key < end. An absent end means to the end of the key space. */
@@ -49,56 +52,42 @@ export interface EntryBatch {
   readonly slab: Uint16Array
   readonly keyStart: Int32Array
   readonly keyEnd: Int32Array
+  /** If the entry's slab has `columns`, this is its row there, and `valueEnd` is unspecified. */
   readonly valueStart: Int32Array
   readonly valueEnd: Int32Array
   readonly timestamps: Float64Array
-  /** Visible entries that follow the others. Only set for a caller that accepts columns; `count` may then be 0. */
-  readonly columns?: ColumnBlock | undefined
 }
 
-/** The column kinds of a time-series table, by row layout id. */
-export type ColumnarShape = readonly (readonly ColumnKind[])[]
+/** A numeric is a variable-width column that column blocks can store as a scaled integer. */
+export type StoredKind = ColumnKind | 'numeric'
+
+/** The description of a table's rows that storing them by column needs. */
+export interface TableShape {
+  /** The column kinds by row layout id. */
+  readonly layouts: readonly (readonly StoredKind[] | undefined)[]
+  /** Its keys begin with the time, and its columns are packed more densely. */
+  readonly isTimeSeries: boolean
+}
+
+/** Returns undefined for a storage id that stays in row blocks. */
+export type ShapeSource = (storage: number) => TableShape | undefined
 
 /** How an SSTable's blocks are built. */
 export interface TableFormat {
   readonly codec: Codec
   /** Codecs by storage id, which take precedence over `codec`. */
   readonly overrides?: ReadonlyMap<number, Codec>
-  /** The storage ids that are stored by column. Only read if `overrides` is set. */
-  readonly shapes?: ReadonlyMap<number, ColumnarShape>
+  /** The storage ids that are stored by column. */
+  readonly shapes?: Pick<ReadonlyMap<number, TableShape>, 'get'>
   /** A block is closed once it has this size. Bytes. */
   readonly blockBytes: number
-}
-
-/** One column of a `ColumnBlock`. The arrays hold `maxColumnarEntries`, and `bounds` one more. */
-export interface ColumnVector {
-  /** Fixed-width values, with NaN for one that a double does not hold; or dictionary codes. Arbitrary for NULL. */
-  readonly values: Float64Array
-  /** 1 for NULL. Only filled if `hasNulls`. */
-  readonly nulls: Float64Array
-  hasNulls: boolean
-  /** Of a variable-width column: code c of the `size` codes is the block's bytes [bounds[c], bounds[c + 1]). */
-  readonly bounds: Int32Array
-  size: number
-}
-
-/** Row tuples of one layout, stored by column. */
-export interface ColumnBlock extends Slab {
-  readonly count: number
-  readonly layout: number
-  /** Decodes the column at a position of the layout. */
-  read(position: number, into: ColumnVector): void
-  /** Returns the size that its keys and tuples have as rows. */
-  rowBytes(): number
-  /** Rebuilds the tuples. Entry i's key begins at `start[i]`, and its tuple follows the key. */
-  rows(): Slab & { readonly start: Int32Array; keyLength(i: number): number }
 }
 
 export interface EngineCursor {
   readonly batch: EntryBatch
   /**
    * Fills `batch` with the next up to `limit` (default 1,024) entries: ROW (count > 0), END or WAIT.
-   * @param acceptsColumns the cursor may add a whole columnar block as `batch.columns`
+   * @param acceptsColumns the entries of column blocks come by position, in slabs with `columns`, instead of as rebuilt tuples
    */
   next(limit?: number, acceptsColumns?: boolean): Step
   /** Continues at the first entry ≥ key (reverse: < key), inside the span. */
@@ -151,10 +140,11 @@ export interface Engine extends Resealable {
   /**
    * Returns the format for SSTable segments of a span within one storage id. Undefined if the engine has other versions there,
    * and the commit is better applied to the memtable. Absent in engines without SSTables.
+   * @param commit has `shapeOf` if it changes the catalog
    */
   segmentFormat?(
     span: Span,
-    commit: { readonly bytes: number; readonly entries: number },
+    commit: { readonly bytes: number; readonly entries: number; readonly shapeOf?: ShapeSource | undefined },
   ): Promise<TableFormat | undefined>
   /**
    * Adds a large commit's segments as SSTables where that pays, and yields all other parts for
@@ -262,7 +252,7 @@ export interface Engine extends Resealable {
   /** Sets the source of codecs by storage id, which new SSTables use. Absent in engines without SSTables. */
   compressWith?(codecs: () => ReadonlyMap<number, Codec>): void
   /** Sets the source of the storage ids whose rows new SSTables store by column. Absent in engines without SSTables. */
-  storeColumnsOf?(shapes: () => ReadonlyMap<number, ColumnarShape>): void
+  storeColumnsOf?(shapeOf: ShapeSource): void
   /** Totals since the engine opened. Absent in engines without SSTables. */
   readonly reads?: ReadCounts
   stats(): EngineStats

@@ -10,7 +10,7 @@
  * Not here: who fills it.
  */
 import { knobs } from '../base/index.ts'
-import type { ColumnBlock, EntryBatch, Slab } from './engine.ts'
+import type { EntryBatch, Slab } from './engine.ts'
 
 export const batchCapacity = 1024
 
@@ -24,10 +24,9 @@ export class SlabBatch implements EntryBatch {
   readonly valueEnd = new Int32Array(batchCapacity)
   readonly timestamps = new Float64Array(batchCapacity)
   acceptsColumns = false
-  columns: ColumnBlock | undefined = undefined
 
   clear(): void {
-    this.columns = undefined
+    this.acceptsColumns = false
     this.count = 0
     // Setting the length would call into V8's runtime, and free the array's memory.
     while (this.slabs.length > 0) this.slabs.pop()

@@ -44,8 +44,9 @@ export async function storedEntries(cluster: SimCluster, node: number, relation:
     const counts = { all: 0, columnar: 0 }
     for (let step = cursor.next(1024, true); step !== END; step = cursor.next(1024, true)) {
       if (step === WAIT) await cursor.ready()
-      counts.columnar += cursor.batch.columns?.count ?? 0
-      counts.all += cursor.batch.count + (cursor.batch.columns?.count ?? 0)
+      const { count, slabs, slab } = cursor.batch
+      for (let i = 0; i < count; i++) if (slabs[slab[i]].columns !== undefined) counts.columnar++
+      counts.all += count
     }
     cursor.close()
     return counts

@@ -90,8 +90,8 @@ export const storageKnobs = {
   longScanBlocks: threshold(4, 2),
   /** Blocks that a scan reads ahead. */
   maxReadaheadBlocks: threshold(32, 2),
-  /** Rows take many times the memory of their columnar block, so a long scan caches only its first ones. */
-  maxCachedExpansions: threshold(128, 1),
+  /** Arrays of one repeated timestamp that column blocks share. */
+  maxSharedTimestamps: threshold(64, 1),
   /** A larger manifest is rewritten. */
   maxManifestBytes: threshold(1 << 20, 2048),
   /** The share of level 0's limit at which a bulk load waits. */
@@ -104,6 +104,10 @@ export const storageKnobs = {
   firstMemtableEntries: threshold(12, 1),
   /** In a smaller block, the headers of the columns outweigh the savings. */
   minColumnarEntries: threshold(16, 2),
+  /** A column block is closed at this many entries. Invariant: at most 1,024. */
+  columnBlockRows: threshold(1024, 3, 37),
+  /** Wider rows stay in row blocks, which are cheaper for a point read that misses the cache. */
+  maxColumnarRowBytes: threshold(768, 64, 1e6),
   /** Spans of deleted keys that the engine remembers. */
   maxDeadSpans: threshold(1024, 2),
   /** The most keys that one discovery reads in each direction. A scan yields after a discovery that reaches it. */

@@ -54,7 +54,7 @@ export function chunkLayout({ storage, timeSeries }: RelationDescriptor): TableL
   if (timeSeries === undefined) return undefined
   const { column, droppedBefore, unindexedBefore } = timeSeries
   const firstKey = droppedBefore === undefined ? undefined : timeKey(storage, droppedBefore)
-  return { leadingColumn: column, firstKey, discardsLocally: unindexedBefore !== undefined, columnar: true }
+  return { leadingColumn: column, firstKey, discardsLocally: unindexedBefore !== undefined, packsColumns: true }
 }
 
 export function requireChunks(past: RelationDescriptor, present: RelationDescriptor | undefined): void {

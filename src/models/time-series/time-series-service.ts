@@ -1,6 +1,6 @@
 /**
- * A node's background work for time series. Every node tells its engine which tables to store by column, and discards
- * dropped chunks. The leaseholder of a relation's first key starts its retention job and refreshes it if it is a view.
+ * A node's background work for time series. Every node discards dropped chunks.
+ * The leaseholder of a relation's first key starts its retention job and refreshes it if it is a view.
  */
 
 import { DbError, knobs, type Steps } from '../../base/index.ts'
@@ -17,7 +17,6 @@ import { OwnSessions } from '../../sql/session/database/internal-sessions.ts'
 import type { DatabaseService } from '../../sql/session/modules.ts'
 import { lockTable } from '../../sql/session/transaction/table-locks.ts'
 import { unixEpochSeconds } from '../../sql/types/datetime/calendar.ts'
-import type { ColumnarShape } from '../../storage/index.ts'
 import { type LockOwner, rowExclusive } from '../../transaction/index.ts'
 import { durationOf, timeKey } from './chunks.ts'
 import { dropChunks, dropChunksJob, dropChunksKind, hasHiddenEntries, nextWatermark } from './drop-chunks.ts'
@@ -40,7 +39,7 @@ interface Task {
 }
 
 interface Inventory {
-  readonly shapes: ReadonlyMap<number, ColumnarShape>
+  readonly hasTables: boolean
   /** A refresh has the name of its view's position. */
   readonly tasks: ReadonlyMap<string, Task>
   /** By storage id. */
@@ -81,14 +80,9 @@ export class TimeSeriesService implements DatabaseService {
     }
   }
 
-  startFromCopy(): void {
-    this.#database.store.engine.storeColumnsOf?.(() => this.#inventory().shapes)
-  }
-
   start(): void {
-    this.startFromCopy()
     this.#active = true
-    if (this.#inventory().shapes.size > 0) this.#ticker.start(knobs.timeSeriesTickMs)
+    if (this.#inventory().hasTables) this.#ticker.start(knobs.timeSeriesTickMs)
   }
 
   catalogChanged(before: Catalog, _database: number, changes: readonly Change[]): void {
@@ -111,18 +105,15 @@ export class TimeSeriesService implements DatabaseService {
 
   #inventory(): Inventory {
     if (this.#cached !== undefined) return this.#cached
-    const shapes = new Map<number, ColumnarShape>()
+    let hasTables = false
     const tasks = new Map<string, Task>()
     const unindexedBefore = new Map<number, number>()
     for (const { oid: database } of this.#database.databases()) {
       const catalog = this.#database.catalog(database)
       for (const table of catalog.relations()) {
         if (table.timeSeries === undefined) continue
-        const { tables, types } = this.#sessions.of(database)
-        shapes.set(
-          table.storage,
-          tables.access(catalog, table).layouts.map(({ kinds }) => kinds),
-        )
+        const { types } = this.#sessions.of(database)
+        hasTables = true
         if (table.timeSeries.unindexedBefore !== undefined)
           unindexedBefore.set(table.storage, table.timeSeries.unindexedBefore)
         if (Number.isFinite(durationOf(table, 'retention', types)) || hasHiddenEntries(table))
@@ -137,7 +128,7 @@ export class TimeSeriesService implements DatabaseService {
           tasks.set(positionName(catalog, table), { kind: 'refresh', database, table, periodMicros })
       }
     }
-    this.#cached = { shapes, tasks, unindexedBefore }
+    this.#cached = { hasTables, tasks, unindexedBefore }
     return this.#cached
   }
 

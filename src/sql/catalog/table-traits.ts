@@ -59,8 +59,8 @@ export interface TableLayout {
   readonly firstKey: Uint8Array | undefined
   /** Each node discards the dropped rows by itself, so the replicas may differ. */
   readonly discardsLocally: boolean
-  /** The engine stores the rows in columnar blocks. */
-  readonly columnar: boolean
+  /** The leading column is a time, and column blocks use the dense codecs of time series. */
+  readonly packsColumns: boolean
 }
 
 export interface TableTraits {

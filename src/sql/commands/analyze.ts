@@ -1,7 +1,7 @@
 /** ANALYZE: samples a table, and records its size and the distribution of each column. */
 
 import { ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
-import type { ColumnBlock, EntryBatch } from '../../storage/index.ts'
+import type { EntryBatch } from '../../storage/index.ts'
 import type {
   ColumnStatistics,
   JointStatistics,
@@ -11,8 +11,7 @@ import type {
 import { hasKeys } from '../catalog/stored-constants.ts'
 import { supports } from '../catalog/table-traits.ts'
 import { awaitedStep } from '../execute/awaited.ts'
-import { gatherValues } from '../execute/batch/column-vectors.ts'
-import { rowSpan, type TableAccess } from '../execute/tables.ts'
+import { rowSpan } from '../execute/tables.ts'
 import type { CallContext, CatalogAccess, DdlContext, Waiting } from '../session/contexts.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { columnStatistics, inSlices, WideValue } from './column-statistics.ts'
@@ -33,13 +32,19 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
   const sampleRowBatch = ({ count, slabs, slab, keyStart, keyEnd, valueStart, valueEnd }: EntryBatch): void => {
     let batchBytes = 0
     for (let i = 0; i < count; i++) {
-      const start = valueStart[i]
-      const end = valueEnd[i]
-      batchBytes += end - start + keyEnd[i] - keyStart[i]
       const at = nextPlace()
-      if (at < sampleRows) sample.setStored(at, slabs[slab[i]], start, end)
+      const { columns } = slabs[slab[i]]
+      if (columns === undefined) {
+        batchBytes += valueEnd[i] - valueStart[i] + keyEnd[i] - keyStart[i]
+        if (at < sampleRows) sample.setStored(at, slabs[slab[i]], valueStart[i], valueEnd[i])
+      } else if (at < sampleRows) {
+        // Only sampled rows are rebuilt, so each one's size stands for those that were not.
+        const tuple = columns.tuple(valueStart[i])
+        batchBytes += (tuple.end - tuple.start + keyEnd[i] - keyStart[i]) * Math.max(1, rows / sampleRows)
+        sample.setStored(at, tuple.slab, tuple.start, tuple.end)
+      }
     }
-    bytes += batchBytes
+    bytes += Math.round(batchBytes)
   }
   try {
     for (;;) {
@@ -51,11 +56,7 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
       }
       if (step !== ROW) break
       if (session.sliceSpent) yield YIELD
-      const b = cursor.batch
-      sampleRowBatch(b)
-      if (b.columns === undefined) continue
-      bytes += b.columns.rowBytes()
-      sampleColumns(b.columns, access, sample, nextPlace)
+      sampleRowBatch(cursor.batch)
     }
   } finally {
     cursor.close()
@@ -94,21 +95,6 @@ function* readOwnReplicas(session: CallContext, relation: RelationDescriptor): G
   if (relation.persistence === 't' || !supports(relation, 'rewrite')) return
   if (session.database.store.engine.estimate(spans[0]).entries < sampleRows) return
   yield* awaitedStep(session, tx, () => tx.passBarrier(spans))
-}
-
-function sampleColumns(block: ColumnBlock, access: TableAccess, sample: RowSample, nextPlace: () => number): void {
-  const numbers = sample.columns
-  const rows: number[] = []
-  const places: number[] = []
-  for (let row = 0; row < block.count; row++) {
-    const at = nextPlace()
-    if (at >= sampleRows) continue
-    rows.push(row)
-    places.push(at)
-  }
-  const values = gatherValues(block, access, numbers, Int32Array.from(rows))
-  for (const [i, at] of places.entries())
-    sample.setValues(at, values.slice(i * numbers.length, (i + 1) * numbers.length))
 }
 
 function* sampledColumn(

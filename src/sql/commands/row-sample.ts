@@ -28,7 +28,7 @@ export class RowSample {
   #offsets = new Int32Array(64)
   #capacities = new Int32Array(64)
   #end = 0
-  /** By place: wide rows, and those of column blocks. */
+  /** By place: wide rows. */
   readonly #decoded = new Map<number, Value[]>()
 
   constructor(access: TableAccess) {

@@ -17,8 +17,8 @@ import type { IndexColumn, IndexInfo, RelationDescriptor } from '../catalog/desc
 import { isCollated } from '../catalog/index-layout.ts'
 import { indexTraits } from '../catalog/index-traits.ts'
 import { renumberedIndex, seenFromAbove } from '../catalog/inheritance.ts'
+import { storedTypeOf } from '../catalog/table-shapes.ts'
 import { layoutOf, type TableLayout } from '../catalog/table-traits.ts'
-import { firstUserOid, textOid } from '../types/oids.ts'
 import type { Type, TypeLookup, Value } from '../types/type.ts'
 
 /** Markers before each key column; NULL sorts after values, or before them when the index says so. */
@@ -108,10 +108,7 @@ export class TableAccess {
     context: { parse: (type: Type, text: string) => Value },
   ) {
     this.descriptor = descriptor
-    // A dropped column is still in the rows of older layouts, and has its width there.
-    this.types = descriptor.columns.map((c) =>
-      lookup.type(c.dropped && c.type >= firstUserOid ? textOid : c.type, c.collation),
-    )
+    this.types = descriptor.columns.map((c) => lookup.type(storedTypeOf(c), c.collation))
     this.layouts = descriptor.layouts.map((columns, id) => {
       const types = columns.map((n) => this.types[n - 1])
       return new RowLayout(

@@ -206,8 +206,8 @@ export class BulkLoad {
     const set = new WriteSetBuilder()
     try {
       for (let block = 0; block < table.index.count; block++) {
-        const [outline] = await table.loadUncached(block, 1)
-        addEntries(table.expanded(block, outline, false), set)
+        const [run] = await table.loadUncached(block, 1)
+        addEntries(run, set)
       }
     } finally {
       await table.close()

@@ -11,7 +11,7 @@ import { crc32 } from 'node:zlib'
 import { DbError } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import { type Codec, codecs } from '../codec-names.ts'
-import { stampBlock } from './columnar/columnar-block.ts'
+import { stampBlock } from './sstable/open-block.ts'
 import { zstdCompress, zstdDecompress } from './zstd.ts'
 
 export const sectionHeader = 16
@@ -77,7 +77,7 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
     throw tableCorrupted(path, offset, 'section checksum mismatch')
   }
   const isStamped = (bytes[at + 5] & timestampFlag) !== 0
-  const body = bytes.subarray(at + sectionHeader + (isStamped ? timestampBytes : 0), end)
+  const body = bytes.subarray(bodyStart(bytes, at), end)
   const raw = view.getUint32(at + 12, true)
   const codec = codecs[view.getUint8(at + 4)]
   if (codec === undefined) throw tableCorrupted(path, offset, `codec ${view.getUint8(at + 4)} is unknown`)
@@ -86,6 +86,11 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
   if (out.length !== raw) throw tableCorrupted(path, offset, 'decoded section has the wrong size')
   if (isStamped) stampBlock(out, view.getFloat64(at + sectionHeader, true))
   return out
+}
+
+/** The offset of the block in the section at `at`. */
+export function bodyStart(bytes: Uint8Array, at: number): number {
+  return at + sectionHeader + ((bytes[at + 5] & timestampFlag) === 0 ? 0 : timestampBytes)
 }
 
 export function isCompressed(bytes: Uint8Array, at: number): boolean {

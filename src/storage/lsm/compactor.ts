@@ -181,10 +181,12 @@ export class Compactor {
   ): Promise<TableMeta | undefined> {
     const place = placesIn(read)
     const input: Piece[][] = []
+    const storages = new Set<number>()
     for (const tables of sources) {
       const pieces: Piece[] = []
       for (const table of tables) {
         if (!table.overlaps(slice)) continue
+        for (const storage of table.file.keyCounts?.storages() ?? []) storages.add(storage)
         const piece = await readPiece(table, slice, place)
         if (piece !== undefined) pieces.push(piece)
       }
@@ -197,7 +199,7 @@ export class Compactor {
       {
         sources: input,
         file,
-        format: this.#set.format(codecOf(this.#settings, level), this.#settings.blockBytes),
+        format: this.#set.format(codecOf(this.#settings, level), this.#settings.blockBytes, storages),
         room,
         threshold: this.#collected(),
         bottom: isBottom(version, level, slice),

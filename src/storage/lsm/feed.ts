@@ -26,8 +26,6 @@ export interface Feed {
   previousVersion?(at: number): Step
   /** Repeats what answered WAIT. */
   again(): Step
-  /** Returns all entries of the current run, which is an outline. Absent in feeds that have none. */
-  expand?(): Run
   /** Loads what the last call waits for. */
   ready(): Promise<void>
 }

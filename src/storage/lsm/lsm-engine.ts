@@ -30,7 +30,6 @@ import { whenDescriptor } from '../descriptors.ts'
 import type {
   ApplyTask,
   BuiltTable,
-  ColumnarShape,
   CursorOptions,
   Engine,
   EngineCursor,
@@ -38,6 +37,7 @@ import type {
   Found,
   LogPosition,
   ReadCounts,
+  ShapeSource,
   Span,
   SSTableInfo,
   VersionWriter,
@@ -233,9 +233,13 @@ export class LsmEngine implements Engine {
     return task
   }
 
-  async segmentFormat(span: Span, commit: CommitSize): Promise<TableFormat | undefined> {
+  async segmentFormat(
+    span: Span,
+    commit: CommitSize & { shapeOf?: ShapeSource | undefined },
+  ): Promise<TableFormat | undefined> {
     if (!mayOverlie(this.#settings, commit, span) && !(await isVacant(this, span))) return undefined
-    return this.#set.format(codecOf(this.#settings, loadLevel), this.#settings.blockBytes)
+    const codec = codecOf(this.#settings, loadLevel)
+    return this.#set.format(codec, this.#settings.blockBytes, [storageOfKey(span.start)], commit.shapeOf)
   }
 
   load(parts: AsyncIterable<Uint8Array>, timestamp: Timestamp, cancelled: () => boolean): AsyncIterable<Uint8Array> {
@@ -519,8 +523,8 @@ export class LsmEngine implements Engine {
     this.#set.codecs = codecs
   }
 
-  storeColumnsOf(shapes: () => ReadonlyMap<number, ColumnarShape>): void {
-    this.#set.shapes = shapes
+  storeColumnsOf(shapeOf: ShapeSource): void {
+    this.#set.shapeOf = shapeOf
   }
 
   estimate(span: Span): { bytes: number; entries: number } {
@@ -679,7 +683,11 @@ export class LsmEngine implements Engine {
     const memtable = this.#memtables[this.#memtables.length - 1]
     if (this.#memtables.length === 1) return false
     const file = this.#set.newFile()
-    const format = this.#set.format(codecOf(this.#settings, 0), this.#settings.blockBytes)
+    const format = this.#set.format(
+      codecOf(this.#settings, 0),
+      this.#settings.blockBytes,
+      memtable.keyCounts.storages(),
+    )
     const { buffer, firstLeaf, used } = memtable
     const threshold = this.#retention.collected
     const room = this.#rooms.take(tableRoom(used))

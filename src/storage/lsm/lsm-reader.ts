@@ -8,6 +8,7 @@
 
 import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Found, Slab, Span } from '../engine.ts'
+import { readTuples } from './columnar/tuple-buffer.ts'
 import { filterHas, hashKey } from './hash.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LevelTable } from './level-table.ts'
@@ -50,13 +51,12 @@ export class LsmFound implements Found {
   /** A block, if it is in memory; else notes that it is wanted. */
   block(file: TableFile, block: number): Run | undefined {
     const run = file.block(block)
-    if (run !== undefined) return file.expanded(block, file.count(run))
+    if (run !== undefined) return file.count(run)
     if (this.loaded !== undefined) {
-      for (const held of this.loaded)
-        if (held.file === file && held.block === block) return file.expanded(block, file.count(held.run))
+      for (const held of this.loaded) if (held.file === file && held.block === block) return file.count(held.run)
     }
     const read = file.loadNow(block)
-    if (read !== undefined) return file.expanded(block, file.count(read))
+    if (read !== undefined) return file.count(read)
     this.wantedFile = file
     this.wantedBlock = block
     return undefined
@@ -182,6 +182,14 @@ export class LsmReader {
     found.timestamp = run.timestampOf(i)
     found.loaded = undefined
     if ((run.infoOf(i) & deletionBit) !== 0) return END
+    const { columns } = run
+    if (columns !== undefined) {
+      readTuples.reserve(columns.longestEntry)
+      found.slab = readTuples.slab
+      found.valueStart = readTuples.at
+      found.valueEnd = readTuples.at = columns.writeValue(i, readTuples.slab, readTuples.at)
+      return ROW
+    }
     found.slab = run
     found.valueStart = run.startOf(i) + keyLength
     found.valueEnd = run.startOf(i + 1)

@@ -53,7 +53,10 @@ export class LsmVersionWriter implements VersionWriter {
     }
     if (this.#builder === undefined) {
       this.#file = this.#set.newFile()
-      const format = this.#set.format('none', this.#settings.blockBytes)
+      const format = {
+        ...this.#set.format('none', this.#settings.blockBytes),
+        shapes: { get: this.#set.shapeOf },
+      }
       this.#builder = new TableBuilder(this.#file, format)
     }
     this.#builder.addApart(key, value ?? nothing, info, timestamp)

@@ -83,7 +83,7 @@ export class MergeCursor implements EngineCursor {
     const most = limit < batchCapacity ? limit : batchCapacity
     if (!this.#opened) this.#open()
     else if (this.#waiting.length > 0) this.#resume()
-    while (this.#waiting.length === 0 && this.#count > 0 && out.count < most && out.columns === undefined) {
+    while (this.#waiting.length === 0 && this.#count > 0 && out.count < most) {
       if (this.#skips.isDue) {
         if (this.#skips.mustYield) break
         this.#skipDeadSpan(this.#rows + out.count)
@@ -92,7 +92,7 @@ export class MergeCursor implements EngineCursor {
     }
     this.#rows += out.count
     this.#skips.report()
-    if (out.count > 0 || out.columns !== undefined) return ROW
+    if (out.count > 0) return ROW
     return this.#waiting.length > 0 || (this.#count > 0 && this.#skips.mustYield) ? WAIT : END
   }
 
@@ -219,7 +219,7 @@ export class MergeCursor implements EngineCursor {
       if (order > 0 || (order === 0 && b.priority < a.priority)) [a, b] = [b, a]
       else if (order < 0) {
         stepA = a.drain(out, limit, b)
-        if (stepA !== ROW || out.columns !== undefined) break
+        if (stepA !== ROW) break
         a.noteKey(this.#prefix)
       } else {
         stepA = a.takeKey(out)

@@ -6,20 +6,17 @@
  *   start     key start in slab; key length in info; then the value, up to valueEnd
  *   info      bits 0–13 key length │ sameKey: an older version of the key before │ deletion
  *
+ * The run of a column block has only keys. Its values are in `columns`, and `valueEnd` is the end of the key.
+ *
  * Not here: where runs come from (block.ts, memtable-feed.ts).
  */
-import type { ColumnBlock, Slab } from '../engine.ts'
+import type { Slab } from '../engine.ts'
+import type { StoredColumns } from './columnar/stored-columns.ts'
 import { commonPrefix, compareAt, keyWord } from './order.ts'
 
 export const keyLengthMask = 0x3fff
 export const sameKeyBit = 0x4000
 export const deletionBit = 0x8000
-
-export interface ExpandableBlock extends ColumnBlock {
-  rows(): Run
-  /** As `rows`, but the bytes of the values are zero. */
-  keys(): Run
-}
 
 /** Keeps the compiler from removing reads that only warm the cache. */
 const prefetched = new Float64Array(1)
@@ -37,8 +34,9 @@ export class Run implements Slab {
   lastWord = 0
   /** Whether each key word is where `interpolate` expects it, as those of numbered rows are. */
   isEvenlySpaced = false
-  /** In blocks: where the directory begins in `view`, so that one entry is read without going to each column. */
+  /** In row blocks: where the directory begins in `view`, so that one entry is read without going to each column. */
   directory = 0
+  columns: StoredColumns | undefined = undefined
   /** Set by those who read a cached block, for the cache to know. */
   used = false
   /** Whether a reader has taken the block since it was decoded. */
@@ -52,8 +50,9 @@ export class Run implements Slab {
   timestamp: Float64Array
   /** The newest timestamp of a run that has one version of every key and no deletions; else infinite. */
   newestOfPlain = Number.POSITIVE_INFINITY
-  /** Set in an outline: a run that stands for a columnar block, and has only its first and last key. */
-  columnar: ExpandableBlock | undefined = undefined
+  /** The size of a block in memory, and of the arrays and objects beside it. */
+  size: number
+  extraBytes = 0
 
   constructor(
     bytes: Uint8Array,
@@ -65,6 +64,7 @@ export class Run implements Slab {
     timestamp: Float64Array,
   ) {
     this.bytes = bytes
+    this.size = bytes.length
     this.view = view
     this.count = count
     this.start = start
@@ -75,6 +75,10 @@ export class Run implements Slab {
 
   keyLength(i: number): number {
     return this.info[i] & keyLengthMask
+  }
+
+  isDeletion(i: number): boolean {
+    return this.info[i] >= deletionBit
   }
 
   /** Of a run whose entries stay as they are. */
@@ -93,7 +97,7 @@ export class Run implements Slab {
     if (differences === 0) this.evenKeys = info[0]
   }
 
-  setWords(): void {
+  setWords(words: Uint32Array = new Uint32Array(this.count)): void {
     const last = this.count - 1
     this.prefix = commonPrefix(
       this.view,
@@ -103,7 +107,6 @@ export class Run implements Slab {
       this.start[last],
       this.keyLength(last),
     )
-    const words = new Uint32Array(this.count)
     for (let i = 0; i < this.count; i++) {
       words[i] = keyWord(this.view, this.start[i], this.info[i] & keyLengthMask, this.prefix)
     }
@@ -184,14 +187,14 @@ export class Run implements Slab {
   // One entry's columns in a block, read through the view that its bytes are compared by.
 
   timestampOf(i: number): number {
-    return this.view.getFloat64(this.directory + 8 * i, true)
+    return this.directory === 0 ? this.timestamp[i] : this.view.getFloat64(this.directory + 8 * i, true)
   }
-  /** `startOf(i + 1)` ends the value. */
+  /** In a row block, `startOf(i + 1)` ends the value. */
   startOf(i: number): number {
-    return this.view.getInt32(this.directory + 8 * this.count + 4 * i, true)
+    return this.directory === 0 ? this.start[i] : this.view.getInt32(this.directory + 8 * this.count + 4 * i, true)
   }
   infoOf(i: number): number {
-    return this.view.getUint16(this.directory + 12 * this.count + 4 + 2 * i, true)
+    return this.directory === 0 ? this.info[i] : this.view.getUint16(this.directory + 12 * this.count + 4 + 2 * i, true)
   }
 
   /** The first entry at or behind (key, at): of that key with a timestamp ≤ `at`, or of a greater key. */

@@ -56,7 +56,7 @@ export class SourcePool {
       if (!reaches(tables[0], tables[tables.length - 1], start, end)) continue
       if (tables.length === 1 && tables[0].meta.oldest > at) continue
       const source = this.#ofTables.pop() ?? idleSource(new TableFeed(tables, end), skips)
-      ;(source.feed as TableFeed).attach(tables, end, options?.fillCache ?? true, !reverse)
+      ;(source.feed as TableFeed).attach(tables, end, options?.fillCache ?? true)
       sources.push(source.restart(sources.length, at, deletions, until, skips))
     }
     return new MergeCursor(version, memtables, sources, reverse, start, end, skips, this)

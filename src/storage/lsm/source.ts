@@ -12,6 +12,7 @@
 import { END, knobs, maxTimestamp, ROW, type Step } from '../../base/index.ts'
 import type { Slab } from '../engine.ts'
 import { batchCapacity, type SlabBatch } from '../entry-batch.ts'
+import { addEntry, addLive, addStretch } from './columnar/column-entries.ts'
 import type { Feed } from './feed.ts'
 import { MergeKey } from './merge-key.ts'
 import type { BoundView } from './order.ts'
@@ -41,6 +42,8 @@ export class Source {
   #taken = false
   /** Reverse: the newest visible version so far of the key being passed. */
   #held = false
+  /** A column block stays as it is, so its version is held by position, in `#heldStart`. */
+  #heldColumns: Run | undefined
   #heldSlab: Slab
   #heldStart = 0
   #heldKeyEnd = 0
@@ -79,6 +82,7 @@ export class Source {
 
   forgetRun(): void {
     this.run = this.#heldSlab = this.feed.run
+    this.#heldColumns = undefined
     this.#key.changeRun()
   }
 
@@ -132,14 +136,6 @@ export class Source {
    */
   drain(out: SlabBatch, limit: number, stop: Source | undefined): Step {
     for (;;) {
-      if (this.run.columnar !== undefined) {
-        if (this.#passesWhole(out, stop)) {
-          out.columns = this.run.columnar
-          this.#taken = true
-          return this.#adoptForward(this.#next())
-        }
-        this.#expand()
-      }
       const { run } = this
       let end = this.#high
       if (stop !== undefined) end = this.#key.gallop(run, this.i, end, stop.#key)
@@ -151,19 +147,6 @@ export class Source {
       // The next run may begin at or beyond the bound.
       if (stop !== undefined && this.compareKey(stop.view, stop.keyStart, stop.keyLength) >= 0) return ROW
     }
-  }
-
-  /** Whether the outline's block can be handed out by column: all of it is visible, and no other source has a key in it. */
-  #passesWhole(out: SlabBatch, stop: Source | undefined): boolean {
-    const { run } = this
-    if (!out.acceptsColumns || run.newestOfPlain > this.#at) return false
-    return stop === undefined || run.compareKey(run.count - 1, stop.view, stop.keyStart, stop.keyLength) < 0
-  }
-
-  /** Replaces the outline, at whose first key the source stands, with the block's entries. */
-  #expand(): void {
-    this.run = this.feed.expand!()
-    this.#high = this.run.count
   }
 
   /** Moves past versions of the key that is settled. */
@@ -203,7 +186,6 @@ export class Source {
 
   /** ROW when a version of the current key is visible (handed out, unless it is a hidden deletion); END; WAIT. */
   takeKey(out: SlabBatch): Step {
-    if (this.run.columnar !== undefined) this.#expand()
     let first = true
     this.#taken = false
     for (;;) {
@@ -228,7 +210,6 @@ export class Source {
 
   /** The current key was settled by another source. */
   skipKey(): Step {
-    if (this.run.columnar !== undefined) this.#expand()
     this.#taken = true
     this.i++
     this.#skips.skipped++
@@ -336,14 +317,16 @@ export class Source {
   /** Hands out what is visible among [i, end). */
   #emit(out: SlabBatch, run: Run, end: number, limit: number): void {
     if (run.newestOfPlain > this.#at) {
-      this.#emitVisible(out, run, end, limit)
+      if (run.columns === undefined) this.#emitVisible(out, run, end, limit)
+      else this.#emitVisibleColumns(out, run, end, limit)
       return
     }
     const room = (limit < batchCapacity ? limit : batchCapacity) - out.count
     const { i } = this
     const n = end - i < room ? end - i : room
     if (n <= 0) return
-    emitPlain(out, run, i, n)
+    if (run.columns === undefined) emitPlain(out, run, i, n)
+    else addStretch(out, run, i, i + n)
     this.i = i + n
     this.#taken = true
   }
@@ -385,6 +368,27 @@ export class Source {
     this.#taken = taken
   }
 
+  /** The same for a column block. A snapshot that sees the whole block steps only through its live entries. */
+  #emitVisibleColumns(out: SlabBatch, run: Run, end: number, limit: number): void {
+    const { info, timestamp } = run
+    const { count } = out
+    const most = limit < batchCapacity ? limit : batchCapacity
+    let i = this.i
+    if (i >= end || count >= most) return
+    if (run.columns!.newest <= this.#at && !this.#deletions && (this.#taken || (info[i] & sameKeyBit) === 0)) {
+      i = addLive(out, run, i, end, most - count)
+      this.#taken = true
+    } else
+      for (; i < end && out.count < most; i++) {
+        if ((info[i] & sameKeyBit) === 0) this.#taken = false
+        if (this.#taken || timestamp[i] > this.#at) continue
+        this.#taken = true
+        this.#push(out, run, i)
+      }
+    this.#skips.skipped += i - this.i - (out.count - count)
+    this.i = i
+  }
+
   /** Passes one key downwards, as far as it lies in [start, i]. */
   #passKey(out: SlabBatch, run: Run, start: number): void {
     const { info, timestamp } = run
@@ -410,6 +414,11 @@ export class Source {
   #hold(run: Run, i: number): void {
     if (run.timestamp[i] > this.#at) return
     this.#held = true
+    this.#heldColumns = run.columns && run
+    if (run.columns !== undefined) {
+      this.#heldStart = i
+      return
+    }
     this.#heldSlab = { bytes: run.bytes, view: run.view }
     this.#heldStart = run.start[i]
     this.#heldKeyEnd = run.start[i] + (run.info[i] & keyLengthMask)
@@ -422,6 +431,10 @@ export class Source {
   #emitHeld(out: SlabBatch): boolean {
     if (!this.#held) return false
     this.#held = false
+    if (this.#heldColumns !== undefined) {
+      this.#push(out, this.#heldColumns, this.#heldStart)
+      return true
+    }
     const deleted = (this.#heldInfo & deletionBit) !== 0
     if (deleted && !this.#deletions) return true
     const i = out.count++
@@ -438,6 +451,10 @@ export class Source {
     const mark = run.info[i]
     const deleted = (mark & deletionBit) !== 0
     if (deleted && !this.#deletions) return
+    if (run.columns !== undefined) {
+      addEntry(out, run, i)
+      return
+    }
     const count = out.count++
     const behind = run.start[i] + (mark & keyLengthMask)
     out.slab[count] = out.slabNumber(run)

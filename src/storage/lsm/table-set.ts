@@ -10,7 +10,7 @@ import { dirname } from 'node:path'
 import { DbError, knobs, Mutex, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import { recordFeature } from '../data-directory.ts'
-import type { ColumnarShape } from '../engine.ts'
+import type { ShapeSource, TableShape } from '../engine.ts'
 import { draftSuffix } from '../replace-file.ts'
 import { type Codec, nativeCodec } from './codec.ts'
 import { LevelTable } from './level-table.ts'
@@ -45,8 +45,7 @@ export class TableSet {
   readonly storage: TableStorage
   /** Codecs by storage id. */
   codecs: () => ReadonlyMap<number, Codec> = () => new Map()
-  /** The storage ids that are stored by column. */
-  shapes: () => ReadonlyMap<number, ColumnarShape> = () => new Map()
+  shapeOf: ShapeSource = () => undefined
   #usesSnappy = false
   #snappyRecorded: Promise<void> | undefined
   /** Tables that no version names, but that cursors may still read. */
@@ -109,11 +108,18 @@ export class TableSet {
     this.#usesSnappy ||= codec === 'snappy'
   }
 
-  /** The format of a new table whose level has this codec. */
-  format(codec: Codec, blockBytes: number): TableFormat {
+  /**
+   * The format of a new table whose level has this codec.
+   * @param storages those of its rows, which may be stored by column
+   */
+  format(codec: Codec, blockBytes: number, storages: Iterable<number> = [], shapeOf = this.shapeOf): TableFormat {
     const overrides = this.codecs()
     for (const one of [codec, ...overrides.values()]) this.noteCodec(one)
-    const shapes = this.shapes()
+    const shapes = new Map<number, TableShape>()
+    for (const storage of storages) {
+      const shape = shapeOf(storage)
+      if (shape !== undefined) shapes.set(storage, shape)
+    }
     return overrides.size + shapes.size === 0 ? { codec, blockBytes } : { codec, blockBytes, overrides, shapes }
   }
 

@@ -12,6 +12,7 @@ import { assert, END, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, EntryBatch, Span } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
 import { compareKeys } from '../key-order.ts'
+import { addEntry } from './columnar/column-entries.ts'
 import type { Feed } from './feed.ts'
 import type { Memtable } from './memtable/memtable.ts'
 import { type BoundView, boundView } from './order.ts'
@@ -78,6 +79,10 @@ class VersionSource {
   /** Hands out the versions in [i, end) while there is room. */
   give(out: SlabBatch, end: number, limit: number): void {
     const { run } = this
+    if (run.columns !== undefined) {
+      while (this.i < end && out.count < limit) addEntry(out, run, this.i++)
+      return
+    }
     const { start, valueEnd, info, timestamp } = run
     const slab = out.slabNumber(run)
     let { i } = this

@@ -19,6 +19,7 @@ import {
   deletionTag,
   ExternalSorter,
   maxKeyBytes,
+  type ShapeSource,
   type Slab,
   type SortSpace,
   type Span,
@@ -130,6 +131,8 @@ export class Overlay {
   rowStamp = 0
   /** Set once the transaction has written a published table or a message. */
   changeLog: ChangeLog | undefined
+  /** Set before a commit that changes the catalog, whose tables the engine does not know yet. */
+  shapeOf: ShapeSource | undefined
   /** Bytes and entries written, superseded versions included. */
   bytes = 0
   entries = 0

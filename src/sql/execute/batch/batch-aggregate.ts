@@ -14,7 +14,7 @@
  */
 
 import { DbError, END, ROW, type Step } from '../../../base/index.ts'
-import type { ColumnBlock, EntryBatch } from '../../../storage/index.ts'
+import type { EntryBatch } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import type { Aggregation } from '../operators/aggregate.ts'
@@ -22,8 +22,7 @@ import type { BatchedScan } from '../scan/scan.ts'
 import type { Form } from './batch-expression.ts'
 import { layoutOf } from './batch-filter.ts'
 import { BatchGroups } from './batch-groups.ts'
-import { type AggregateKernel, type AggregateProgram, aggregateKernel, type Kernel, type Rows } from './batch-kernel.ts'
-import { decodeColumns } from './column-vectors.ts'
+import { type AggregateKernel, type AggregateProgram, aggregateKernel, type Rows } from './batch-kernel.ts'
 import type { RowBatch } from './row-batch.ts'
 
 export abstract class BatchAggregation extends Operator {
@@ -233,14 +232,12 @@ export abstract class BatchAggregation extends Operator {
 
 export class ScanAggregation extends BatchAggregation {
   readonly scan = this.rowTier.input as BatchedScan
-  readonly #columnarKernels: (Kernel<AggregateKernel> | undefined)[] = []
 
   protected takeBatch(x: Execution, groups: BatchGroups): Step {
-    const step = this.scan.fill(x, true)
+    const step = this.scan.fill(x)
     if (step !== ROW) return step
     const { batch } = this.scan
     this.takeRows(x, groups, batch)
-    if (batch.columns !== undefined) this.#takeColumns(x, groups, batch.columns)
     this.scan.resume(batch.count)
     return ROW
   }
@@ -254,22 +251,6 @@ export class ScanAggregation extends BatchAggregation {
   #takeFiltered(x: Execution, groups: BatchGroups): void {
     const { filter } = this.scan.options
     if (filter === undefined || filter(x) === true) this.takeRow(x, groups)
-  }
-
-  /** Aggregates a columnar block from its vectors. Its rows are rebuilt only if the loop leaves one. */
-  #takeColumns(x: Execution, groups: BatchGroups, block: ColumnBlock): void {
-    const { run, positions } = (this.#columnarKernels[block.layout] ??= aggregateKernel(
-      this.program,
-      block.layout,
-      true,
-    ))
-    const decoded = decodeColumns(block, positions)
-    let rows: ReturnType<ColumnBlock['rows']> | undefined
-    for (let at = 0; (at = this.run(run, decoded, at, block.count, x, groups)) < block.count; at++) {
-      rows ??= block.rows()
-      this.scan.decoder!.decode(x.r, rows.bytes, rows.view, rows.start[at] + rows.keyLength(at))
-      this.#takeFiltered(x, groups)
-    }
   }
 
   describe(): NodeDescription {

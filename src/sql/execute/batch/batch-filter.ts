@@ -6,13 +6,12 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { type ColumnBlock, type EntryBatch, maxColumnarEntries } from '../../../storage/index.ts'
+import type { EntryBatch } from '../../../storage/index.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import type { TableAccess } from '../tables.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
-import { type FilterKernel, type FilterState, filterKernel, type Kernel, type Rows } from './batch-kernel.ts'
-import { decodeColumns } from './column-vectors.ts'
+import { type FilterKernel, type FilterState, filterKernel, type Rows } from './batch-kernel.ts'
 import { RowBatch } from './row-batch.ts'
 
 export class BatchFilter {
@@ -27,7 +26,6 @@ export class BatchFilter {
   rows = new Int32Array(1024)
   readonly #state: FilterState = { count: 0, at: 0 }
   readonly #kernels: (FilterKernel | undefined)[] = []
-  readonly #columnarKernels: (Kernel<FilterKernel> | undefined)[] = []
 
   constructor(access: TableAccess, inputs: BatchInputs, tests: BatchExpr[], whole: boolean) {
     this.access = access
@@ -51,23 +49,6 @@ export class BatchFilter {
       else i = this.#run(kernel, batch, i, batch.count, types)
     }
     return state.count
-  }
-
-  /** As `select`, for a columnar block. */
-  selectColumns(block: ColumnBlock, types: TypeContext): number {
-    const { layout, count } = block
-    const { run, positions } = (this.#columnarKernels[layout] ??= filterKernel(
-      this.access,
-      layout,
-      this.inputs,
-      this.tests,
-      true,
-    ))
-    const decoded = decodeColumns(block, positions)
-    if (this.rows.length < count) this.rows = new Int32Array(maxColumnarEntries)
-    this.#state.count = 0
-    for (let i = 0; i < count; ) i = this.#run(run, decoded, i, count, types)
-    return this.#state.count
   }
 
   /** A row that a function raises an error for is left to the row tier, like any that the loop cannot decide about. */

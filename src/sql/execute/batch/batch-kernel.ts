@@ -11,19 +11,18 @@
  */
 
 import { TextCache } from '../../../base/index.ts'
+import { readCoefficient } from '../../../encoding/index.ts'
 import type { EntryBatch } from '../../../storage/index.ts'
 import { type Accumulator, addSquare, carry, overflowed } from '../../functions/aggregate/accumulators.ts'
-import { readCoefficient } from '../../types/number/numeric-type.ts'
 import { decodeUtf8 } from '../../types/string/code-points.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 import { BatchCode, isTrue, nullable, type Piece } from './batch-code.ts'
 import type { BatchExpr, BatchInputs } from './batch-expression.ts'
 import { type BatchGroups, mixSource, nullKey } from './batch-groups.ts'
-import type { DecodedBlock } from './column-vectors.ts'
 import type { RowBatch } from './row-batch.ts'
 
-export type Rows = EntryBatch | DecodedBlock | RowBatch
+export type Rows = EntryBatch | RowBatch
 
 /** How far a filter has come: entries in `out`, and the row that a function may raise an error for. */
 export interface FilterState {

@@ -389,7 +389,7 @@ export class IndexScan extends BatchedScan {
       this.#limit = Math.min(knobs.maxIndexScanEntries, this.#limit * 4)
       this.at = 0
       this.count = step === ROW ? this.batch.count : 0
-      if (this.count > 0 || (step === ROW && this.batch.columns !== undefined)) return ROW
+      if (this.count > 0) return ROW
       if (step === END) this.#closeCursor()
     }
   }

@@ -9,12 +9,10 @@
 
 import { DbError, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf, OutOfLine } from '../../../encoding/index.ts'
-import type { ColumnBlock, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
+import type { EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { batchCapacity, gathered } from '../../../transaction/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import type { Value } from '../../types/type.ts'
 import type { BatchFilter } from '../batch/batch-filter.ts'
-import { gatherValues } from '../batch/column-vectors.ts'
 import { SliceCursor } from '../distributed/slice-cursor.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
@@ -227,10 +225,6 @@ export abstract class BatchedScan extends TableScan {
   selects = false
   /** Rows of the batch after `count`, for `refill`. */
   #rest = 0
-  /** The columnar block that follows the batch's rows, until it is tested. */
-  #block: ColumnBlock | undefined
-  /** Then the values of its selected rows, as `gatherValues` lays them out. */
-  #values: readonly Value[] | undefined
   /** For rows that have passed the whole filter: it leaves out the columns that only the filter reads. */
   #passedDecoder: RowDecoder | undefined
   /** The filter's columns and the others. Null if rows are decoded in one go. */
@@ -257,7 +251,6 @@ export abstract class BatchedScan extends TableScan {
     this.at = 0
     this.count = 0
     this.#rest = 0
-    this.#block = undefined
     this.selects = batch !== undefined && batch.tests.length > 0 && batch.open(x)
     this.held = false
     this.#halfLoaded = -1
@@ -313,7 +306,7 @@ export abstract class BatchedScan extends TableScan {
     if (at >= this.count) return -1
     const { filter, batch, remote } = this.options
     if (!this.selects) return filter === undefined ? at : -1
-    return batch!.whole && this.#values === undefined && !remote?.gathers ? Math.max(-1, batch!.rows[at]) : -1
+    return batch!.whole && !remote?.gathers ? Math.max(-1, batch!.rows[at]) : -1
   }
 
   /** Rows that need no further test are counted, and neither fetched nor decoded. */
@@ -343,8 +336,7 @@ export abstract class BatchedScan extends TableScan {
         }
         const row = batch!.rows[this.at]
         this.#halfLoaded = -1
-        if (this.#values !== undefined) this.#loadValues(x, this.#values)
-        else if (whole && row >= 0) this.load(x, row, (this.#passedDecoder ??= this.#decoderOfPassed()))
+        if (whole && row >= 0) this.load(x, row, (this.#passedDecoder ??= this.#decoderOfPassed()))
         else this.loadToTest(x, row < 0 ? ~row : row)
         this.at++
         if (this.gathered !== undefined || (whole && row >= 0)) return ROW
@@ -362,27 +354,10 @@ export abstract class BatchedScan extends TableScan {
     return this.decoderOf(new Set(this.decoder!.registers.filter((r) => needed.has(r) || !options.filterUses.has(r))))
   }
 
-  /** Tests the next batch or columnar block. Pseudo columns need the keys, which only rows have. */
   #select(x: Execution, filter: BatchFilter): Step {
-    const block = this.#block
-    if (block === undefined) {
-      const step = this.fill(x, !this.wantsPseudo)
-      if (step !== ROW) return step
-      this.count = filter.select(this.batch, x.types)
-      this.#block = this.batch.columns
-      this.#values = undefined
-      return ROW
-    }
-    this.#block = this.gathered = undefined
-    this.at = 0
-    this.count = filter.selectColumns(block, x.types)
-    this.#values = gatherValues(block, this.options.access, this.decoder!.columns, filter.rows.subarray(0, this.count))
-    return ROW
-  }
-
-  #loadValues(x: Execution, values: readonly Value[]): void {
-    const { registers } = this.decoder!
-    for (let k = 0; k < registers.length; k++) x.r[registers[k]] = values[this.at * registers.length + k]
+    const step = this.fill(x)
+    if (step === ROW) this.count = filter.select(this.batch, x.types)
+    return step
   }
 
   /** "Batch Index Scan" of "Index Scan". */

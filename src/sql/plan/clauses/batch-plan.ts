@@ -60,9 +60,7 @@ function isJoined({ joins }: Columns, register: number | undefined): register is
 
 /** Returns undefined if the operator's rows cannot be read in batches. A consumer that uses them sets `batches`. */
 export function batchesOf(input: Operator): BatchSource | undefined {
-  // A scan of columnar blocks is faster without batches.
-  const scans =
-    input instanceof BatchedScan && input.options.batch?.whole && !input.options.access.tableLayout?.columnar
+  const scans = input instanceof BatchedScan && input.options.batch?.whole
   return scans ? new ScanBatches(input) : input.batches
 }
 

@@ -9,6 +9,7 @@ import type { Descriptor, Kind, RelationDescriptor } from '../../catalog/descrip
 import { currentStamp, stampOf, withStamp } from '../../catalog/locale-stamps.ts'
 import { newFeatureOf } from '../../catalog/previous-release.ts'
 import { fencedStorage, fenceKey, raiseFences, sameForWriters } from '../../catalog/schema-fence.ts'
+import { shapesIn } from '../../catalog/table-shapes.ts'
 import { recordCompleteness } from '../../execute/modify/change-recorder.ts'
 import type { CommandContext } from '../contexts.ts'
 import type { Database } from '../database/database.ts'
@@ -225,6 +226,7 @@ export class CatalogWriter {
     this.#hooked = true
     if (this.#rewrites.size > 0) this.#markRewrites(tx)
     recordCompleteness(tx, this, this.#own.current)
+    tx.overlay.shapeOf = shapesIn([this.#own.current], tx.store.versionGate)
     const all = [[this.#databaseOid, this.#own.changes] as const, ...this.#elsewhere]
     const { sync } = this.#database
     if (sync === undefined) {

@@ -13,7 +13,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
+import { type ByteWriter, isShortNumeric, maxShortNumericBytes, writeShortNumeric } from '../../../encoding/index.ts'
 import { BaseType, invalidBinary, invalidSyntax, writeInteger } from '../base-type.ts'
 import type { TypeContext } from '../type.ts'
 import {
@@ -41,20 +41,6 @@ export function numericTypmod(typmod: number): { precision: number; scale: numbe
 }
 
 const powersOfTen = Float64Array.from({ length: 16 }, (_, i) => 10 ** i)
-
-/** Returns the coefficient of a stored value. It is NaN if the value has another scale, or may not be exact as a double. */
-export function readCoefficient(bytes: Uint8Array, start: number, scale: number): number {
-  const groups = u16(bytes, start)
-  const sign = u16(bytes, start + 4)
-  if (groups > 4 || (sign & ~0x4000) !== 0 || u16(bytes, start + 6) !== scale) return Number.NaN
-  let digits = 0
-  for (let i = 0; i < groups; i++) digits = digits * 10000 + u16(bytes, start + 8 + i * 2)
-  const shift = (((u16(bytes, start + 2) << 16) >> 16) + 1 - groups) * 4 + scale
-  if (shift >= powersOfTen.length || digits > Number.MAX_SAFE_INTEGER) return Number.NaN
-  const magnitude = shift < 0 ? digits / powersOfTen[-shift] : digits * powersOfTen[shift]
-  if (magnitude > Number.MAX_SAFE_INTEGER) return Number.NaN
-  return sign === 0 ? magnitude : 0 - magnitude
-}
 
 /** Rounds to the modifier's scale; raises numeric_value_out_of_range when too many digits remain. */
 export function applyNumericTypmod(value: Numeric, typmod: number): Numeric {
@@ -94,25 +80,6 @@ function u16(bytes: Uint8Array, at: number): number {
   return (bytes[at] << 8) | bytes[at + 1]
 }
 
-const shortGroups = new Uint16Array(4)
-
-/** Encodes an integer below 10^15 whose last `fractionGroups` groups of four digits follow the decimal point. */
-function encodeShort(aligned: number, fractionGroups: number, scale: number, out: ByteWriter): void {
-  let count = 0
-  for (let rest = Math.abs(aligned); rest > 0; count++) {
-    const higher = Math.floor(rest / 10000)
-    shortGroups[count] = rest - higher * 10000
-    rest = higher
-  }
-  let lowest = 0
-  while (lowest < count && shortGroups[lowest] === 0) lowest++
-  out.u16(count - lowest)
-  out.u16(count === 0 ? 0 : (count - fractionGroups - 1) & 0xffff)
-  out.u16(aligned < 0 ? 0x4000 : 0)
-  out.u16(scale)
-  for (let i = count - 1; i >= lowest; i--) out.u16(shortGroups[i])
-}
-
 export class NumericType extends BaseType {
   parse(text: string, typmod: number): Numeric {
     const value = parseNumeric(text)
@@ -137,11 +104,12 @@ export class NumericType extends BaseType {
       out.u16(Number.isNaN(c) ? 0 : 0x20)
       return
     }
-    const padding = (4 - (value.scale % 4)) % 4
-    if (typeof c === 'number' && Math.abs(c) * units[padding] < 1e15) {
-      encodeShort(c * units[padding], (value.scale + padding) / 4, value.scale, out)
+    if (typeof c === 'number' && isShortNumeric(c, value.scale)) {
+      out.reserve(maxShortNumericBytes)
+      out.length = writeShortNumeric(out.buffer, out.length, c, value.scale)
       return
     }
+    const padding = (4 - (value.scale % 4)) % 4
     const digits = digitsOf(value)
     let aligned = digits + '0'.repeat(padding)
     aligned = aligned.padStart(Math.ceil(aligned.length / 4) * 4, '0')

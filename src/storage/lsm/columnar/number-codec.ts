@@ -5,7 +5,7 @@
  */
 import type { ByteWriter } from '../../../encoding/index.ts'
 
-/** The most entries of a columnar block. */
+/** The most values of a stream. */
 export const maxColumnarEntries = 4096
 
 /** The values of `delta` and `deltaOfDelta` are their orders. */

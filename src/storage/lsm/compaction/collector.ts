@@ -9,7 +9,7 @@
  * Not here: where versions come from (flush.ts, merge.ts).
  */
 import { isChunkKey, type Timestamp } from '../../../base/index.ts'
-import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from '../run.ts'
+import { deletionBit, keyLengthMask, type Run, sameKeyBit } from '../run.ts'
 import type { TableBuilder } from '../sstable/table-builder.ts'
 
 export class Collector {
@@ -27,10 +27,15 @@ export class Collector {
     this.#bottom = bottom
   }
 
-  /** Passes on a columnar block of new keys with one live version each, unless `TableBuilder.addBlock` declines. */
-  addBlock(block: ExpandableBlock, storage: number): boolean {
-    const timestamp = this.#builder.addBlock(block, storage)
-    if (timestamp === undefined) return false
+  /** Whether the remaining versions of the last key are dropped. */
+  get isCovered(): boolean {
+    return this.#covered
+  }
+
+  /** Passes on a column block of new keys with one live version each, unless `TableBuilder.addBlock` declines. */
+  addBlock(run: Run): boolean {
+    if (!this.#builder.addBlock(run)) return false
+    const timestamp = run.timestamp[run.count - 1]
     // The next block may begin with older versions of the last key.
     this.#covered = timestamp <= this.#threshold
     this.#written = true

@@ -10,9 +10,9 @@
 import type { Timestamp } from '../../../base/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
 import { decodeSection } from '../codec.ts'
-import { openOutline } from '../columnar/columnar-block.ts'
 import { type BoundView, boundView } from '../order.ts'
 import { keyLengthMask, type Run, sameKeyBit } from '../run.ts'
+import { openDecoded } from '../sstable/open-block.ts'
 import { TableBuilder, type TableFormat, type TableImage } from '../sstable/table-builder.ts'
 import { Collector } from './collector.ts'
 
@@ -42,6 +42,7 @@ export interface MergeInput {
 class PieceReader {
   readonly priority: number
   readonly #pieces: readonly Piece[]
+  readonly #builder: TableBuilder
   #piece = -1
   #block = 0
   #start!: BoundView
@@ -50,7 +51,8 @@ class PieceReader {
   i = 0
   high = 0
 
-  constructor(pieces: readonly Piece[], priority: number) {
+  constructor(pieces: readonly Piece[], priority: number, builder: TableBuilder) {
+    this.#builder = builder
     this.#pieces = pieces
     this.priority = priority
   }
@@ -68,21 +70,15 @@ class PieceReader {
         continue
       }
       const offset = piece.offsets[this.#block++]
-      this.#take(openOutline(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset)))
-      if (this.high - this.i < this.run.count || !Number.isFinite(this.run.newestOfPlain)) this.expand()
+      this.#take(openDecoded(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset)))
       if (this.i < this.high) return true
     }
   }
 
-  /** Replaces an outline with its block's entries. */
-  expand(): void {
-    if (this.run.columnar !== undefined) this.#take(this.run.columnar.rows())
-  }
-
-  /** Whether the run is an outline whose keys all come before the other reader's. */
-  isOutlineBefore(other: PieceReader | undefined): boolean {
+  /** Whether the run is a whole column block with one live version of each key, all before the other reader's. */
+  isUntouched(other: PieceReader | undefined): boolean {
     const { run } = this
-    if (run.columnar === undefined) return false
+    if (run.columns === undefined || this.high - this.i < run.count || !Number.isFinite(run.newestOfPlain)) return false
     return (
       other === undefined ||
       run.compareKey(run.count - 1, other.run.view, other.run.start[other.i], other.run.keyLength(other.i)) < 0
@@ -91,6 +87,7 @@ class PieceReader {
 
   #take(run: Run): void {
     this.run = run
+    this.#builder.adoptShape(run)
     this.i = run.lowerBound(this.#start.view, 0, this.#start.length, Number.MAX_SAFE_INTEGER)
     this.high = run.lowerBound(this.#end.view, 0, this.#end.length, Number.MAX_SAFE_INTEGER)
   }
@@ -98,12 +95,12 @@ class PieceReader {
 
 /** The table, or undefined when all of it was collected. */
 export function mergeJob(input: MergeInput, pause: Pause): TableImage | undefined {
+  const builder = new TableBuilder(input.file, input.format, Buffer.from(input.room))
   const readers: PieceReader[] = []
   for (const [priority, pieces] of input.sources.entries()) {
-    const reader = new PieceReader(pieces, priority)
+    const reader = new PieceReader(pieces, priority, builder)
     if (reader.advance()) place(readers, reader)
   }
-  const builder = new TableBuilder(input.file, input.format, Buffer.from(input.room))
   const collector = new Collector(builder, input.threshold, input.bottom)
   // The last key of a source that gave way to another may be that other's first.
   let tied: PieceReader | undefined
@@ -132,16 +129,12 @@ function drain(
   collector: Collector,
   sameAsBefore: boolean,
 ): PieceReader | undefined {
-  if (!sameAsBefore && reader.isOutlineBefore(other)) {
-    const { columnar, view, start } = reader.run
-    if (collector.addBlock(columnar!, view.getUint32(start[0]))) {
-      reader.i = reader.high
-      return undefined
-    }
+  if (!sameAsBefore && reader.isUntouched(other) && collector.addBlock(reader.run)) {
+    reader.i = reader.high
+    return undefined
   }
-  reader.expand()
   const { run } = reader
-  const { start, valueEnd, info, timestamp, bytes, view } = run
+  const { start, valueEnd, info, timestamp, bytes, view, columns } = run
   let end = reader.high
   let tied: PieceReader | undefined
   if (other !== undefined) {
@@ -155,7 +148,12 @@ function drain(
   }
   let same = sameAsBefore
   for (let i = reader.i; i < end; i++) {
-    collector.add(bytes, view, start[i], valueEnd[i], info[i], timestamp[i], same || (info[i] & sameKeyBit) !== 0)
+    same ||= (info[i] & sameKeyBit) !== 0
+    if (columns === undefined) collector.add(bytes, view, start[i], valueEnd[i], info[i], timestamp[i], same)
+    else if (!same || !collector.isCovered) {
+      const entry = columns.entry(i)
+      collector.add(entry.slab.bytes, entry.slab.view, entry.start, entry.end, info[i], timestamp[i], same)
+    }
     same = false
   }
   reader.i = end

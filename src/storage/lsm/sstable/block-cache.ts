@@ -146,5 +146,5 @@ export class BlockCache {
 
 function sizeOf(run: Run): number {
   const { buffer } = run.bytes
-  return (buffer instanceof SharedArrayBuffer ? 0 : buffer.byteLength) + (run.words?.byteLength ?? 0) + overheadBytes
+  return (buffer instanceof SharedArrayBuffer ? 0 : buffer.byteLength) + run.extraBytes + overheadBytes
 }

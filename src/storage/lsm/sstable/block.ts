@@ -119,6 +119,7 @@ export class BlockBuilder {
 export function openBlock(raw: Uint8Array): Run {
   const run = blockEntries(raw)
   run.setWords()
+  run.extraBytes = run.words!.byteLength
   run.setNewest()
   return run
 }

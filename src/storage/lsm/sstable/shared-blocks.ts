@@ -45,7 +45,9 @@ export class SharedBlocks {
 
   static allocate(bytes: number, threads: number): SharedBlockMemory {
     const size = Math.min(bytes, maxBytes)
-    const segmentBytes = 2 ** Math.min(22, Math.max(16, Math.floor(Math.log2(size / 512))))
+    // Where the size allows, a segment holds several column blocks.
+    const wanted = Math.max(size / 512, Math.min(size / 64, 2 ** 19))
+    const segmentBytes = 2 ** Math.min(22, Math.max(16, Math.floor(Math.log2(wanted))))
     const segments = Math.max(2, Math.floor(size / segmentBytes))
     const words = (count: number): Int32Array => new Int32Array(new SharedArrayBuffer(4 * count))
     return {

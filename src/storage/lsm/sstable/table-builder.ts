@@ -8,7 +8,6 @@
 
 import { crc32 } from 'node:zlib'
 import {
-  formats,
   isChunkKey,
   largeValueMark,
   nodeLocalSpaces,
@@ -17,7 +16,7 @@ import {
   type Timestamp,
 } from '../../../base/index.ts'
 import { copyOf, putSafe } from '../../../encoding/index.ts'
-import type { ColumnarShape, TableFormat } from '../../engine.ts'
+import type { TableFormat, TableShape } from '../../engine.ts'
 import {
   type Codec,
   codecs,
@@ -27,23 +26,19 @@ import {
   timestampBytes,
   timestampFlag,
 } from '../codec.ts'
-import { encodeColumnar } from '../columnar/columnar-encoder.ts'
-import { maxColumnarEntries } from '../columnar/number-codec.ts'
+import { BlockSizer } from '../columnar/block-sizer.ts'
 import { addAllToFilter, filterBytes, hashKey } from '../hash.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
-import { deletionBit, type ExpandableBlock, keyLengthMask, sameKeyBit } from '../run.ts'
-import { BlockBuilder, blockEntries } from './block.ts'
+import { deletionBit, keyLengthMask, type Run, sameKeyBit } from '../run.ts'
+import { BlockBuilder } from './block.ts'
 import type { TableProperties } from './table-meta.ts'
 import type { SegmentBlock, TableSegment } from './table-segment.ts'
 
 export const footerBytes = 64
 export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
 
-/** A file has the lowest version that describes it. */
-const rowBlockVersion = 4
-const columnarVersion = 5
-/** A block that will be stored by column is closed at this many times the size of a row block. */
-const columnarBlockFactor = 32
+/** Format: a file has the lowest version that describes it. */
+const versions = { rows: 4, stamped: 6, columns: 7 } as const
 
 export type { TableFormat }
 
@@ -73,13 +68,16 @@ export class TableBuilder {
   readonly #block = new BlockBuilder()
   readonly #index: IndexRow[] = []
   readonly #keyCounts = new KeyCounts()
+  readonly #adoptedShapes = new Map<number, TableShape>()
   #out: Buffer
   /** The codec of the open block, and the storage id of its last key. */
   #codec: Codec
   #storage = -1
-  /** Set while the open block holds rows of a time-series table. */
-  #shape: ColumnarShape | undefined
-  #version: number = rowBlockVersion
+  /** Whether that key is a row's. Otherwise it is a schema fence, an out-of-line value or a change record. */
+  #isRow = false
+  /** Set while the open block holds rows of a table that is stored by column. */
+  #sizer: BlockSizer | undefined
+  #version: number = versions.rows
   #length = 0
   #hashes = new Uint32Array(4096)
   #keys = 0
@@ -130,24 +128,35 @@ export class TableBuilder {
     if (this.#blockIsFull()) this.#endBlock()
   }
 
+  /** Keeps a column block's table in columns if the format lacks its shape, as it does before the catalog is loaded. */
+  adoptShape({ view, start, columns }: Run): void {
+    if (columns === undefined || columns.tupleCount === 0) return
+    const storage = view.getUint32(start[0])
+    if (this.#shapeOf(storage) !== undefined) return
+    this.#adoptedShapes.set(storage, columns.shape)
+    this.#storage = -1
+  }
+
+  #shapeOf(storage: number): TableShape | undefined {
+    return this.#format.shapes?.get(storage) ?? this.#adoptedShapes.get(storage)
+  }
+
   /**
-   * Adds a columnar block as it is, and returns its last timestamp. It must have one live version of each key, and the
-   * first key must be new. Returns undefined for a block that is better merged with its neighbours.
+   * Adds a column block as it is. It must have one live version of each key, and the first key must be new.
+   * Returns false for a block that is better encoded again.
    */
-  addBlock(block: ExpandableBlock, storage: number): Timestamp | undefined {
-    const isSmall = block.count < maxColumnarEntries / 4 && block.bytes.length < this.#format.blockBytes
-    if (isSmall || !this.#format.shapes?.has(storage)) return undefined
+  addBlock(run: Run): boolean {
+    const { bytes, view, start, info, timestamp, count } = run
+    const { stored, newest, rowBytes, tupleCount } = run.columns!
+    this.#enter(view, start[0], info[0])
+    if (this.#sizer === undefined || this.#sizer.isSmall(count, stored.length) || 2 * tupleCount < count) return false
     if (this.#block.count > 0) this.#endBlock()
-    const { bytes, view, start, valueEnd, info, timestamp, count } = block.keys()
-    let newest = 0
-    for (let i = 0; i < count; i++) {
-      this.#note(view, start[i], valueEnd[i] - start[i], info[i], timestamp[i])
-      if (timestamp[i] > newest) newest = timestamp[i]
-    }
+    for (let i = 0; i < count; i++) this.#note(view, start[i], 0, info[i], timestamp[i])
+    this.#rawBytes += rowBytes
     const keyAt = (i: number): Uint8Array => copyOf(bytes, start[i], start[i] + info[i])
     this.#lastKey = keyAt(count - 1)
-    this.#version = Math.max(this.#version, columnarVersion)
-    const offset = this.#section(block.bytes, this.#codec)
+    this.#version = versions.columns
+    const offset = this.#section(stored, this.#codec)
     this.#index.push({
       key: keyAt(0),
       first: timestamp[0],
@@ -156,11 +165,12 @@ export class TableBuilder {
       stored: this.#length - offset,
       entries: count,
     })
-    return timestamp[count - 1]
+    return true
   }
 
   /** Adds a segment's blocks as they are. Its keys follow all earlier ones, and `add` has not been called. */
-  addSegment({ blocks, hashes, lastKey, deletions, liveKeys, rawBytes }: TableSegment, timestamp: Timestamp): void {
+  addSegment(segment: TableSegment, timestamp: Timestamp): void {
+    const { blocks, hashes, lastKey, deletions, liveKeys, rawBytes } = segment
     for (const block of blocks) {
       const offset = this.#storedSection(block, timestamp)
       const [key, stored] = [new Uint8Array(block.firstKey), this.#length - offset]
@@ -177,7 +187,7 @@ export class TableBuilder {
     this.#oldest = this.#newest = timestamp
     if (deletions > 0) this.#collectable = timestamp
     this.#lastKey = new Uint8Array(lastKey)
-    this.#version = formats.sstable.current
+    this.#version = Math.max(this.#version, segment.hasColumns ? versions.columns : versions.stamped)
   }
 
   /** As `finish`, for one version each of the keys of one storage id. The result refers to the builder's memory. */
@@ -193,6 +203,7 @@ export class TableBuilder {
     }))
     return {
       blocks,
+      hasColumns: this.#version === versions.columns,
       hashes: new Uint8Array(this.#hashes.buffer, 0, 4 * this.#keys),
       lastKey: this.#lastKey,
       deletions: this.#deletions,
@@ -241,8 +252,7 @@ export class TableBuilder {
   }
 
   #note(view: DataView, start: number, length: number, info: number, timestamp: number): void {
-    if (this.#format.overrides !== undefined)
-      this.#enter(storageOf(view, start, info & keyLengthMask), info & keyLengthMask)
+    this.#enter(view, start, info & keyLengthMask)
     this.#entries++
     this.#rawBytes += length
     if (timestamp < this.#oldest) this.#oldest = timestamp
@@ -274,34 +284,37 @@ export class TableBuilder {
   }
 
   #blockIsFull(): boolean {
-    const { size, count } = this.#block
-    const { blockBytes } = this.#format
-    if (this.#shape === undefined) return size >= blockBytes
-    return count === maxColumnarEntries || size >= columnarBlockFactor * blockBytes
+    return this.#sizer === undefined ? this.#block.size >= this.#format.blockBytes : this.#sizer.isFull(this.#block)
   }
 
-  /** A block has one codec and one shape, so it ends where either changes. A schema fence, the bare storage id, is no row. */
-  #enter(storage: number, keyLength: number): void {
-    if (storage === this.#storage) return
-    const isFence = keyLength === storageIdBytes
-    this.#storage = isFence ? -1 : storage
-    const shape = isFence ? undefined : this.#format.shapes?.get(storage)
-    const codec = this.#format.overrides!.get(storage) ?? this.#format.codec
-    if ((codec !== this.#codec || shape !== this.#shape) && this.#block.count > 0) this.#endBlock()
-    this.#shape = shape
+  /** A block has one codec, and a column block the rows of one table, so it ends where either changes. */
+  #enter(view: DataView, start: number, keyLength: number): void {
+    const storage = storageOf(view, start, keyLength)
+    const isRow =
+      keyLength > storageIdBytes &&
+      view.getUint8(start + storageIdBytes) !== largeValueMark &&
+      view.getUint32(start) === storage
+    if (storage === this.#storage && isRow === this.#isRow) return
+    this.#storage = storage
+    this.#isRow = isRow
+    const shape = isRow ? this.#shapeOf(storage) : undefined
+    const codec = this.#format.overrides?.get(storage) ?? this.#format.codec
+    const isBoundary = codec !== this.#codec || shape !== undefined || this.#sizer !== undefined
+    if (isBoundary && this.#block.count > 0) this.#endBlock()
+    this.#sizer = shape && new BlockSizer(shape, this.#format.blockBytes)
     this.#codec = codec
   }
 
   #endBlock(): void {
     const block = this.#block
-    const raw = block.finish()
+    const columns = this.#sizer?.finish(block)
+    const raw = columns ?? block.finish()
     const key = block.firstKey()
     this.#lastKey = block.lastKey()
-    const columnar = this.#shape && encodeColumnar(blockEntries(raw), this.#shape)
-    if (columnar !== undefined) this.#version = Math.max(this.#version, columnarVersion)
+    if (columns !== undefined) this.#version = versions.columns
     // A chunk is deleted by its commit, and is often compressed already.
     const isChunk = raw.length > 2 * this.#format.blockBytes && isChunkKey(this.#lastKey, 0, this.#lastKey.length)
-    const offset = this.#section(columnar ?? raw, isChunk ? 'none' : this.#codec)
+    const offset = this.#section(raw, isChunk ? 'none' : this.#codec)
     this.#index.push({
       key,
       first: block.firstTimestamp,

@@ -31,7 +31,6 @@ export class TableFeed implements Feed {
   #table = 0
   #block = 0
   #readahead = 1
-  #expansions = 0
   /** Since the last seek. */
   #blocksLoadedNow = 0
   #pending = takeWhole
@@ -43,26 +42,22 @@ export class TableFeed implements Feed {
   #loaded: Run | undefined
   #fillCache: boolean
   #cachedBytes = 0
-  /** Whether a columnar block that is read whole, and has one live version of each key, comes as its outline. */
-  #outlines: boolean
   /** The last blocks read, when they bypass the cache. */
   #uncached: { readonly table: LevelTable; readonly first: number; readonly runs: readonly Run[] } | undefined
 
-  constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true, outlines = false) {
-    this.#outlines = outlines
+  constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true) {
     this.#fillCache = fillCache
     this.#tables = tables
     this.#until = until
   }
 
   /** Makes a recycled feed like a new one. */
-  attach(tables: readonly LevelTable[], until: BoundView | undefined, fillCache: boolean, outlines: boolean): void {
+  attach(tables: readonly LevelTable[], until: BoundView | undefined, fillCache: boolean): void {
     this.#tables = tables
     this.#until = until
     this.#fillCache = fillCache
-    this.#outlines = outlines
     this.#readahead = 1
-    this.#expansions = this.#cachedBytes = this.#blocksLoadedNow = 0
+    this.#cachedBytes = this.#blocksLoadedNow = 0
   }
 
   detach(): void {
@@ -162,20 +157,8 @@ export class TableFeed implements Feed {
     this.#loaded = undefined
     if (run === undefined) return WAIT
     this.#take(table, table.file.count(run))
-    if (run.columnar !== undefined && !this.#keepsOutline(run)) this.#take(table, this.expand())
     if (this.low < this.high) return ROW
     return this.#backwards ? this.previous() : this.next()
-  }
-
-  expand(): Run {
-    const caches = this.#fillCache && this.#expansions++ < knobs.maxCachedExpansions
-    return this.#tables[this.#table].file.expanded(this.#block, this.run, caches)
-  }
-
-  #keepsOutline(run: Run): boolean {
-    const until = this.#until
-    if (!this.#outlines || this.high - this.low < run.count || !Number.isFinite(run.newestOfPlain)) return false
-    return until === undefined || run.compareKey(run.count - 1, until.view, 0, until.length) < 0
   }
 
   #take(table: LevelTable, run: Run): void {
@@ -199,7 +182,7 @@ export class TableFeed implements Feed {
     // Kept until it is taken, however small the cache.
     if (this.#fillCache && table.file.admitsScan(count)) {
       this.#loaded = await table.file.load(first, count, block)
-      this.#cachedBytes += count * this.#loaded.bytes.length
+      this.#cachedBytes += count * this.#loaded.size
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
     } else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count, block) }
   }

@@ -12,8 +12,8 @@ import { getSafe } from '../../../encoding/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import { ColdFile } from '../../cold/cold-file.ts'
 import type { SharedTable } from '../../engine-view.ts'
-import { decodeSection, isCompressed, tableCorrupted } from '../codec.ts'
-import { openOutline } from '../columnar/columnar-block.ts'
+import { bodyStart, decodeSection, isCompressed, tableCorrupted } from '../codec.ts'
+import { isColumnBlock } from '../columnar/column-format.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord } from '../order.ts'
 import { keyLengthMask, type Run } from '../run.ts'
@@ -21,6 +21,7 @@ import { blockForScan, openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { type BlockSection, blockSections } from './block-sections.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
+import { expandBlock, openDecoded, openExpanded } from './open-block.ts'
 import { footerBytes, tableMagic } from './table-builder.ts'
 import type { TableStorage } from './table-storage.ts'
 
@@ -58,10 +59,8 @@ export class TableFile {
   readonly lastKey: Uint8Array
   /** Undefined only if a file of format 3 could not be counted. */
   keyCounts: KeyCounts | undefined
-  /** The cached blocks. A columnar block is there as its outline. */
+  /** The cached blocks. */
   readonly slots: (Run | undefined)[]
-  /** The cached rows of columnar blocks. */
-  #expanded: (Run | undefined)[] | undefined
   /** Versions and cursors that use the file. */
   references = 0
   /** No version names it any more: it goes with its last reference. */
@@ -219,7 +218,7 @@ export class TableFile {
       return this.compareFirst(block, end.view, 0, end.length) < 0
     if (block + 1 < this.index.count && this.compareFirst(block + 1, end.view, 0, end.length) < 0) return true
     const run = this.slots[block]
-    if (run === undefined || run.columnar !== undefined) return undefined
+    if (run === undefined) return undefined
     const i = run.lowerBound(start.view, 0, start.length, Number.MAX_SAFE_INTEGER)
     return i < run.count && run.compareKey(i, end.view, 0, end.length) < 0
   }
@@ -270,22 +269,9 @@ export class TableFile {
     else {
       run.taken = true
       reads.blocksRead++
-      reads.bytesDecoded += run.bytes.length
+      reads.bytesDecoded += run.size
     }
     return run
-  }
-
-  /** Returns all entries of a block that `block` or a load has returned. */
-  expanded(index: number, run: Run, fillCache = true): Run {
-    if (run.columnar === undefined) return run
-    this.#expanded ??= new Array(this.index.count).fill(undefined)
-    let rows = this.#expanded[index]
-    if (rows !== undefined) rows.used = true
-    else {
-      rows = run.columnar.rows()
-      if (fillCache) this.#cache.add(rows, this.#expanded, index)
-    }
-    return rows
   }
 
   /**
@@ -321,7 +307,7 @@ export class TableFile {
     for (let i = first; i < end; i++) {
       const section = sectionOf(bytes, offset[i] - offset[first], stored[i])
       const raw = i === wanted ? this.#decode(i, section) : this.#tryDecode(i, section)
-      if (raw !== undefined) runs[i - first] = openOutline(raw, blockForScan)
+      if (raw !== undefined) runs[i - first] = openDecoded(raw, blockForScan)
     }
     return runs
   }
@@ -401,7 +387,6 @@ export class TableFile {
     this.#cache.pinnedBytes -= this.#pinnedBytes
     this.#pinnedBytes = 0
     this.#cache.drop(this.slots)
-    if (this.#expanded !== undefined) this.#cache.drop(this.#expanded)
     await this.#file.close()
   }
 
@@ -439,14 +424,17 @@ export class TableFile {
       next < count &&
       isChunkKey(bytes, keyStart[next], keyStart[next + 1] - keyStart[next])
     )
-      return openOutline(raw)
+      return openDecoded(raw)
     const { shared } = this.#cache
-    return this.#keep(index, shared?.get(this.number, index) ?? shared?.put(this.number, index, raw) ?? raw)
+    const known = shared?.get(this.number, index)
+    if (known !== undefined) return this.#keep(index, known)
+    const expanded = expandBlock(raw)
+    return this.#keep(index, shared?.put(this.number, index, expanded) ?? expanded)
   }
 
   /** A block that is not shared has memory of its own, so that blocks can leave one by one. */
   #keep(index: number, raw: Uint8Array): Run {
-    const run = openOutline(raw)
+    const run = openExpanded(raw)
     if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index, this.#cache.shared && raw.buffer)
     return run
   }
@@ -458,7 +446,8 @@ function isCorruption(error: unknown): boolean {
 
 /** Returns a section of a larger read, such that its decoded block does not hold on to the others. */
 function sectionOf(bytes: Uint8Array, at: number, length: number): Uint8Array {
-  if (isCompressed(bytes, at)) return bytes.subarray(at, at + length)
+  // Expanding a column block copies it.
+  if (isCompressed(bytes, at) || isColumnBlock(bytes, bodyStart(bytes, at))) return bytes.subarray(at, at + length)
   const own = Buffer.allocUnsafeSlow(length)
   own.set(bytes.subarray(at, at + length))
   return own

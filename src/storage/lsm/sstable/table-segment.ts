@@ -6,11 +6,11 @@ import { getU32 } from '../../../base/index.ts'
 import { block, decode, type Codec as Layout, listOf, struct, u8, varint } from '../../../encoding/codec.ts'
 import { ByteWriter, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../../encoding/index.ts'
 import { codecs, decodeStored } from '../codec.ts'
-import { openRows } from '../columnar/columnar-block.ts'
 import { deletionBit, type Run } from '../run.ts'
+import { openDecoded } from './open-block.ts'
 
-/** Stands where a write set has its number of entries. */
-const segmentMark = 0xffff_ffff
+/** Format: one of these stands where a write set has its number of entries. */
+const marks = { rows: 0xffff_ffff, columns: 0xffff_fffe } as const
 
 export interface SegmentBlock {
   readonly firstKey: Uint8Array
@@ -33,9 +33,11 @@ export interface TableSegment {
   /** The keys' hashes for the file's Bloom filter, as u32. */
   readonly hashes: Uint8Array
   readonly blocks: readonly SegmentBlock[]
+  /** Whether some are column blocks, which takes format 2. */
+  readonly hasColumns: boolean
 }
 
-const layout: Layout<TableSegment> = struct({
+const layout: Layout<Omit<TableSegment, 'hasColumns'>> = struct({
   lastKey: block,
   deletions: varint,
   liveKeys: varint,
@@ -48,21 +50,21 @@ const layout: Layout<TableSegment> = struct({
 
 /** Whether a part of a large commit is a segment. Otherwise it is a write set. */
 export function isSegment(part: Uint8Array): boolean {
-  return getU32(part, 8) === segmentMark
+  return getU32(part, 8) >= marks.columns
 }
 
 export function encodeSegment(segment: TableSegment): Uint8Array {
   const blockBytes = segment.blocks.reduce((sum, { firstKey, stored }) => sum + firstKey.length + stored.length + 20, 0)
   const out = new ByteWriter(64 + segment.lastKey.length + segment.hashes.length + blockBytes)
   out.i64(0)
-  out.u32(segmentMark)
+  out.u32(segment.hasColumns ? marks.columns : marks.rows)
   layout.write(out, segment)
   return out.bytes
 }
 
 /** The result refers to `part`. */
 export function decodeSegment(part: Uint8Array): TableSegment {
-  return decode(layout, part, writeSetHeader)
+  return { ...decode(layout, part, writeSetHeader), hasColumns: getU32(part, 8) === marks.columns }
 }
 
 /** Returns a part of a large commit as a write set, with the part's timestamp. */
@@ -74,7 +76,7 @@ export function writeSetOf(part: Uint8Array): Uint8Array {
   for (const one of blocks) {
     const raw = decodeStored(one.stored, codecs[one.codec], one.rawBytes)
     // A block's directory must be aligned.
-    addEntries(openRows(raw === one.stored ? new Uint8Array(raw) : raw), set)
+    addEntries(openDecoded(raw === one.stored ? new Uint8Array(raw) : raw), set)
   }
   return set.finish(new WriteSetReader(part).timestamp)
 }
@@ -83,6 +85,10 @@ export function addEntries(run: Run, set: WriteSetBuilder): void {
   for (let i = 0; i < run.count; i++) {
     const keyEnd = run.start[i] + run.keyLength(i)
     if (run.info[i] & deletionBit) set.deleteRange(run.bytes, run.start[i], keyEnd)
-    else set.putEntry(run, run.start[i], keyEnd, run.valueEnd[i])
+    else if (run.columns === undefined) set.putEntry(run, run.start[i], keyEnd, run.valueEnd[i])
+    else {
+      const { slab, start, end } = run.columns.entry(i)
+      set.putEntry(slab, start, start + run.keyLength(i), end)
+    }
   }
 }

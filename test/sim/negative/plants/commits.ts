@@ -146,8 +146,8 @@ export const commitPlants: readonly Plant[] = [
     edits: [
       {
         file: 'storage/lsm/source.ts',
-        find: '!out.acceptsColumns || run.newestOfPlain > this.#at',
-        replace: '!out.acceptsColumns',
+        find: 'run.columns!.newest <= this.#at && !this.#deletions',
+        replace: 'run.columns!.live !== undefined && !this.#deletions',
       },
     ],
     wishes: {},

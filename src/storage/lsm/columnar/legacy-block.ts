@@ -1,9 +1,6 @@
-/** Reads a columnar block: single columns as vectors, or all entries as the row block that it was made from. */
+/** Reads a columnar block of SSTable formats 5 and 6, as the row block that it was made from. */
 import { ByteReader, type ColumnKind, copyBytes, RowLayout } from '../../../encoding/index.ts'
-import type { ColumnVector } from '../../engine.ts'
-import { deletionBit, type ExpandableBlock, Run } from '../run.ts'
-import { blockEntries, openBlock } from '../sstable/block.ts'
-import { decodeDictionary } from './dictionary-codec.ts'
+import { deletionBit } from '../run.ts'
 import { columnKinds, encodings, keyTailAt, keyTimeAt, readFixed, tailParts, writeFixed } from './fixed-values.ts'
 import { decodeNumbers, maxColumnarEntries, setBase } from './number-codec.ts'
 
@@ -17,6 +14,7 @@ const firstColumnStream = 4
 const newestAt = 9
 
 const values = new Float64Array(maxColumnarEntries)
+const lengths = new Float64Array(maxColumnarEntries)
 const flags = new Float64Array(maxColumnarEntries)
 const marks = new Float64Array(maxColumnarEntries)
 const bounds = new Int32Array(maxColumnarEntries + 1)
@@ -27,37 +25,28 @@ const tuples = new Int32Array(maxColumnarEntries)
 /** By tuple: the bytes of its variable-width columns. */
 const variableBytes = new Int32Array(maxColumnarEntries)
 
-/** Opens a block of either kind. A columnar one comes as its outline. */
-export function openOutline(raw: Uint8Array, openPlain: (raw: Uint8Array) => Run = openBlock): Run {
-  return isColumnar(raw) ? new ColumnarBlock(raw).outline() : openPlain(raw)
-}
-
-/** Opens a block of either kind, with all its entries. */
-export function openRows(raw: Uint8Array): Run {
-  const run = openOutline(raw)
-  return run.columnar?.rows() ?? run
-}
-
-/** Sets all timestamps of a block of either kind that was built with timestamp 0. */
-export function stampBlock(raw: Uint8Array, timestamp: number): void {
-  if (isColumnar(raw)) new ColumnarBlock(raw).stamp(timestamp)
-  else blockEntries(raw).timestamp.fill(timestamp)
-}
-
-function isColumnar(raw: Uint8Array): boolean {
+/** A row block begins with its entry count. Column blocks must be ruled out first. */
+export function isLegacyBlock(raw: Uint8Array): boolean {
   return (raw[0] | raw[1] | raw[2] | raw[3]) === 0
 }
 
-class ColumnarBlock implements ExpandableBlock {
+/** Decodes each entry's code, and where the strings lie: code c is [bounds[c], bounds[c + 1]). */
+function decodeDictionary(view: DataView, at: number, count: number, into: Float64Array, bounds: Int32Array): void {
+  const size = view.getUint16(at)
+  const lengthsAt = at + 6 + view.getUint32(at + 2)
+  decodeNumbers(view, at + 6, count, false, into)
+  decodeNumbers(view, lengthsAt + 4, size, false, lengths)
+  bounds[0] = lengthsAt + 4 + view.getUint32(lengthsAt)
+  for (let code = 0; code < size; code++) bounds[code + 1] = bounds[code] + lengths[code]
+}
+
+export class LegacyBlock {
   readonly bytes: Uint8Array
   readonly view: DataView
   readonly count: number
   readonly layout: number
   /** Entries that are not tombstones. Only they have column values. */
   readonly #live: number
-  /** Whether there are neither tombstones nor older versions. */
-  readonly #isPlain: boolean
-  readonly #newest: number
   readonly #kinds: ColumnKind[] = []
   /** The start and the end of the first key, then of the last one. */
   readonly #edges: number[] = []
@@ -70,8 +59,7 @@ class ColumnarBlock implements ExpandableBlock {
     const from = new ByteReader(raw, 4)
     this.count = from.u16()
     this.#live = from.u16()
-    this.#isPlain = from.u8() === 1
-    this.#newest = from.f64()
+    from.at = newestAt + 8
     this.layout = from.u16()
     for (let left = from.varint(); left > 0; left--) this.#kinds.push(columnKinds[from.u8()])
     for (let edge = 0; edge < 2; edge++) {
@@ -91,56 +79,16 @@ class ColumnarBlock implements ExpandableBlock {
     setBase(this.view, this.#streams[timestampStream], timestamp)
   }
 
-  outline(): Run {
-    const [first, firstEnd, last, lastEnd] = this.#edges
-    const run = new Run(
-      this.bytes,
-      this.view,
-      2,
-      Int32Array.of(first, last),
-      Int32Array.of(firstEnd, lastEnd),
-      Uint16Array.of(firstEnd - first, lastEnd - last),
-      Float64Array.of(this.#newest, this.#newest),
-    )
-    run.setWords()
-    run.columnar = this
-    if (this.#isPlain) run.newestOfPlain = this.#newest
-    return run
-  }
-
-  read(position: number, into: ColumnVector): void {
-    const { view, count } = this
-    const kind = this.#kinds[position]
-    const at = this.#valuesAt(position)
-    const encoding = view.getUint8(at)
-    into.hasNulls = this.#readNulls(position, into.nulls)
-    if (encoding === encodings.keyTime) decodeNumbers(view, this.#streams[timeStream], count, false, into.values)
-    else if (encoding === encodings.numbers) decodeNumbers(view, at + 1, count, kind === 'f32', into.values)
-    else into.size = decodeDictionary(view, at + 1, count, into.values, into.bounds)
-    if (encoding !== encodings.dictionary || kind === 'bytes') return
-    readFixed(kind, view, into.bounds, 0, into.size, values)
-    for (let i = 0; i < count; i++) into.values[i] = values[into.values[i]]
-  }
-
-  rows(): Run {
+  rows(): Uint8Array {
     const layout = new RowLayout(this.layout, this.#kinds, [])
     const { bytes, view } = this.#keys(layout)
     for (let i = 0; i < this.#live; i++) view.setUint16(tuples[i], layout.id)
     variableBytes.fill(0)
     for (let position = 0; position < layout.kinds.length; position++) this.#writeColumn(bytes, view, layout, position)
-    return openBlock(bytes)
+    return bytes
   }
 
-  rowBytes(): number {
-    this.#measure(new RowLayout(this.layout, this.#kinds, []))
-    return start[this.count] - start[0]
-  }
-
-  keys(): Run {
-    return this.#keys(new RowLayout(this.layout, this.#kinds, []))
-  }
-
-  #keys(layout: RowLayout): Run {
+  #keys(layout: RowLayout): { bytes: Uint8Array; view: DataView } {
     const { count } = this
     this.#measure(layout)
     const directory = (start[count] + 7) & ~7
@@ -158,7 +106,7 @@ class ColumnarBlock implements ExpandableBlock {
     new Int32Array(raw.buffer, directory + 8 * count, count + 1).set(start.subarray(0, count + 1))
     new Uint16Array(raw.buffer, directory + 12 * count + 4, count).set(info.subarray(0, count))
     this.#writeKeys(raw, view)
-    return blockEntries(raw)
+    return { bytes: raw, view }
   }
 
   #valuesAt(position: number): number {

@@ -1,0 +1,26 @@
+/** Memory for tuples that are rebuilt from column blocks. */
+import type { Slab } from '../../engine.ts'
+
+/** Estimate: allocating a slab then costs a few nanoseconds a row. */
+const slabBytes = 64 * 1024
+
+export class TupleBuffer {
+  slab: Slab = newSlab(0)
+  /** The first free byte. */
+  at = 0
+
+  /** Makes room at `at`, and for a word that is written beyond it. A full slab is left to its readers and the garbage collector. */
+  reserve(bytes: number): void {
+    if (this.at + bytes + 4 <= this.slab.bytes.length) return
+    this.slab = newSlab(Math.max(slabBytes, 2 * bytes))
+    this.at = 0
+  }
+}
+
+function newSlab(size: number): Slab {
+  const bytes = Buffer.allocUnsafeSlow(size)
+  return { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, size), columns: undefined }
+}
+
+/** For the results of reads. Nothing in it is overwritten. */
+export const readTuples = new TupleBuffer()

@@ -8,6 +8,7 @@
 import { DbError, partitionPoint, reserve } from '../../base/index.ts'
 import { arrayOf, filledItems, maxArrayItems, requireDimensions, SqlArray, tooLarge } from '../types/container/array.ts'
 import { textOid } from '../types/oids.ts'
+import { splitAt } from '../types/string/code-points.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import { rowBytes, valueBytes } from '../types/value-bytes.ts'
 import type { CallSite, FunctionCode, FunctionMaker } from './function.ts'
@@ -201,8 +202,9 @@ function trimEnd(array: SqlArray, count: number): SqlArray {
 /** string_to_array: no delimiter splits into characters, an empty one does not split. */
 export function splitText(text: string, delimiter: string | null, nullText: string | null): (string | null)[] {
   if (text === '') return []
-  if (delimiter !== '') reserve(pieceBytes * (delimiter === null ? text.length : countOf(text, delimiter)))
-  const parts = delimiter === null ? [...text] : delimiter === '' ? [text] : text.split(delimiter)
+  if (delimiter !== '')
+    reserve(pieceBytes * (delimiter === null || text.length < 1024 ? text.length : countOf(text, delimiter)))
+  const parts = delimiter === null ? [...text] : delimiter === '' ? [text] : splitAt(text, delimiter)
   return nullText === null ? parts : parts.map((part) => (part === nullText ? null : part))
 }
 

@@ -40,25 +40,29 @@ function test(operation: (type: RangeType, a: any, b: any) => Value): FunctionMa
   }
 }
 
-/** Pairs among which are all that have something in common: of two ordered lists' ranges the one that ends first is done. */
-function* meetings(type: RangeType, a: readonly SqlRange[], b: readonly SqlRange[]): Iterable<[SqlRange, SqlRange]> {
+/** Merges two ordered lists, and visits pairs that include all overlapping ones. Returns how many pass the test. */
+function countPairs(
+  type: RangeType,
+  a: readonly SqlRange[],
+  b: readonly SqlRange[],
+  passes: (type: RangeType, a: SqlRange, b: SqlRange) => boolean,
+): number {
+  let count = 0
   for (let i = 0, j = 0; i < a.length && j < b.length; ) {
-    yield [a[i], b[j]]
+    if (passes(type, a[i], b[j])) count++
     if (type.compareBounds(a[i].upper, b[j].upper) < 0) i++
     else j++
   }
+  return count
 }
 
 function overlaps(type: RangeType, a: Either, b: Either): boolean {
-  for (const [x, y] of meetings(type, rangesIn(a), rangesIn(b))) if (type.overlaps(x, y)) return true
-  return false
+  return countPairs(type, rangesIn(a), rangesIn(b), (_, x, y) => type.overlaps(x, y)) > 0
 }
 
 function contains(type: RangeType, a: Either, b: Either): boolean {
   const wanted = rangesIn(b)
-  let found = 0
-  for (const [x, y] of meetings(type, rangesIn(a), wanted)) if (containsRange(type, x, y)) found++
-  return found === wanted.length
+  return countPairs(type, rangesIn(a), wanted, containsRange) === wanted.length
 }
 
 const containsElement = (type: RangeType, a: SqlMultirange, value: Value) =>
@@ -66,10 +70,11 @@ const containsElement = (type: RangeType, a: SqlMultirange, value: Value) =>
 
 function intersect(type: RangeType, a: SqlMultirange, b: SqlMultirange): SqlRange[] {
   const out: SqlRange[] = []
-  for (const [x, y] of meetings(type, a.ranges, b.ranges)) {
+  countPairs(type, a.ranges, b.ranges, (_, x, y) => {
     const both = intersectRanges(type, x, y)
     if (!both.empty) out.push(both)
-  }
+    return !both.empty
+  })
   return out
 }
 
@@ -144,7 +149,8 @@ for (const [left, right] of [
   multirangeMakers[`${left}_contained_by_${right}`] = test((type, a, b) => contains(type, b, a))
   for (const [name, holds] of Object.entries(placements))
     multirangeMakers[`${left}_${name}_${right}`] = test((type, a, b) => {
-      const [x, y] = [spanOf(a), spanOf(b)]
+      const x = spanOf(a)
+      const y = spanOf(b)
       return !x.empty && !y.empty && holds(type, x, y)
     })
 }

@@ -3,8 +3,19 @@
  *
  * Not here: their texts and order (types/network.ts).
  */
-import { compareBytes, DbError } from '../../base/index.ts'
-import { type Address, formatAddress, formatHost, maskedBytes, parseAddress } from '../types/network.ts'
+import { DbError } from '../../base/index.ts'
+import {
+  type Address,
+  commonBits,
+  formatAddress,
+  formatHost,
+  macBytes,
+  macText,
+  maskedBytes,
+  parseAddress,
+  widenedMac,
+} from '../types/network.ts'
+import type { Value } from '../types/type.ts'
 import type { FunctionCode } from './function.ts'
 import { type Int8, toInt8 } from './number/integer.ts'
 
@@ -13,11 +24,11 @@ function read(text: string): Address {
 }
 
 /** A result of type inet: the mask is not shown when it is whole. */
-function inet(bytes: Uint8Array, bits: number): string {
+function inet(bytes: readonly number[], bits: number): string {
   return formatAddress({ bytes, bits }, false)
 }
 
-function cidr(bytes: Uint8Array, bits: number): string {
+function cidr(bytes: readonly number[], bits: number): string {
   return formatAddress({ bytes, bits }, true)
 }
 
@@ -25,7 +36,7 @@ function cidr(bytes: Uint8Array, bits: number): string {
 function within(inner: Address, outer: Address, strict: boolean): boolean {
   if (inner.bytes.length !== outer.bytes.length) return false
   if (strict ? inner.bits <= outer.bits : inner.bits < outer.bits) return false
-  return compareBytes(maskedBytes(inner.bytes, outer.bits), maskedBytes(outer.bytes, outer.bits)) === 0
+  return commonBits(inner.bytes, outer.bytes) >= outer.bits
 }
 
 function overlaps(a: Address, b: Address): boolean {
@@ -39,20 +50,41 @@ function checkMask(bits: number, address: Address): number {
   return bits
 }
 
-function toBig(bytes: Uint8Array): bigint {
-  return BigInt(`0x${Buffer.prototype.hexSlice.call(bytes, 0, bytes.length) as string}`)
+function outOfRange(): DbError {
+  return new DbError('numeric_value_out_of_range', 'result is out of range')
 }
 
-function fromBig(value: bigint, length: number): Uint8Array {
-  if (value < 0n || value >= 1n << BigInt(length * 8)) {
-    throw new DbError('numeric_value_out_of_range', 'result is out of range')
+/** Adds byte by byte, from the last one. */
+function offset(a: Address, by: Int8): string {
+  const bytes = a.bytes.slice()
+  let carry = by
+  for (let i = bytes.length - 1; i >= 0; i--) {
+    const sum = bytes[i] + (typeof carry === 'number' ? carry & 0xff : Number(carry & 0xffn))
+    carry = typeof carry === 'number' ? Math.floor(carry / 256) + (sum >> 8) : toInt8((carry >> 8n) + BigInt(sum >> 8))
+    bytes[i] = sum & 0xff
   }
-  return Uint8Array.from(Buffer.from(value.toString(16).padStart(length * 2, '0'), 'hex'))
+  if (carry !== 0) throw outOfRange()
+  return inet(bytes, a.bits)
 }
 
-function offset(a: Address, by: bigint): string {
-  return inet(fromBig(toBig(a.bytes) + by, a.bytes.length), a.bits)
+function difference(a: readonly number[], b: readonly number[]): Int8 {
+  const rough = a.reduce((sum, byte, i) => sum * 256 + (byte - b[i]), 0)
+  if (Math.abs(rough) < 2 ** 52) return rough
+  // The difference wraps around the address space, as in PostgreSQL.
+  const exact = BigInt.asIntN(
+    128,
+    a.reduce((sum, byte, i) => sum * 256n + BigInt(byte - b[i]), 0n),
+  )
+  if (BigInt.asIntN(64, exact) !== exact) throw outOfRange()
+  return toInt8(exact)
 }
+
+/** Returns the code of a function whose first argument is an address. */
+function ofAddress(code: (a: Address, other: Value) => Value): FunctionCode {
+  return (a: string, other: Value) => code(read(a), other)
+}
+
+const network = ofAddress(({ bytes, bits }) => cidr(maskedBytes(bytes, bits), bits))
 
 function bitwise(name: string, operation: (a: number, b: number) => number): FunctionCode {
   return (left: string, right: string) => {
@@ -74,8 +106,7 @@ function merge(left: string, right: string): string {
   if (a.bytes.length !== b.bytes.length) {
     throw new DbError('invalid_parameter_value', 'cannot merge addresses from different families')
   }
-  let bits = Math.min(a.bits, b.bits)
-  while (compareBytes(maskedBytes(a.bytes, bits), maskedBytes(b.bytes, bits)) !== 0) bits--
+  const bits = Math.min(a.bits, b.bits, commonBits(a.bytes, b.bytes))
   return cidr(maskedBytes(a.bytes, bits), bits)
 }
 
@@ -84,24 +115,23 @@ function abbreviateCidr(text: string): string {
   const { bytes, bits } = read(text)
   if (bytes.length !== 4) return text.replace(/(?<=[0-9a-f])::(?=\/)/, '')
   const kept = Math.max(Math.ceil(bits / 8), 1)
-  return `${[...bytes.slice(0, kept)].join('.')}/${bits}`
+  return `${bytes.slice(0, kept).join('.')}/${bits}`
 }
 
-function macBytes(text: string): number[] {
-  return text.split(':').map((pair) => Number.parseInt(pair, 16))
-}
-
-function macText(bytes: readonly number[]): string {
-  return bytes.map((byte) => (byte & 0xff).toString(16).padStart(2, '0')).join(':')
+function macBitwise(operation: (a: number, b: number) => number): FunctionCode {
+  return (a: string, b: string) => {
+    const other = macBytes(b)
+    return macText(macBytes(a).map((byte, i) => operation(byte, other[i])))
+  }
 }
 
 const macs: Record<string, FunctionCode> = {
   macaddr_not: (a: string) => macText(macBytes(a).map((byte) => ~byte)),
-  macaddr_and: (a: string, b: string) => macText(macBytes(a).map((byte, i) => byte & macBytes(b)[i])),
-  macaddr_or: (a: string, b: string) => macText(macBytes(a).map((byte, i) => byte | macBytes(b)[i])),
+  macaddr_and: macBitwise((a, b) => a & b),
+  macaddr_or: macBitwise((a, b) => a | b),
   macaddr_trunc: (a: string) => `${a.slice(0, 8)}:00:00:00`,
   macaddr8_trunc: (a: string) => `${a.slice(0, 8)}:00:00:00:00:00`,
-  macaddrtomacaddr8: (a: string) => `${a.slice(0, 8)}:ff:fe:${a.slice(9)}`,
+  macaddrtomacaddr8: widenedMac,
   macaddr8tomacaddr(a: string) {
     if (a.slice(9, 14) === 'ff:fe') return `${a.slice(0, 8)}:${a.slice(15)}`
     throw new DbError('numeric_value_out_of_range', 'macaddr8 data out of range to convert to macaddr', {
@@ -116,14 +146,29 @@ for (const name of ['not', 'and', 'or']) macs[`macaddr8_${name}`] = macs[`macadd
 
 export const networkCode: Record<string, FunctionCode> = {
   ...macs,
-  network_show: (a: string) => cidr(read(a).bytes, read(a).bits),
-  network_host: (a: string) => formatHost(read(a).bytes),
-  network_family: (a: string) => (read(a).bytes.length === 4 ? 4 : 6),
+  network_show: ofAddress(({ bytes, bits }) => cidr(bytes, bits)),
+  network_host: (a: string) => (a.includes('/') ? a.slice(0, a.indexOf('/')) : a),
+  network_family: (a: string) => (a.includes(':') ? 6 : 4),
   network_masklen: (a: string) => read(a).bits,
-  network_network: (a: string) => cidr(maskedBytes(read(a).bytes, read(a).bits), read(a).bits),
-  network_broadcast: (a: string) => inet(maskedBytes(read(a).bytes, read(a).bits, true), read(a).bits),
-  network_netmask: (a: string) => formatHost(maskedBytes(new Uint8Array(read(a).bytes.length).fill(255), read(a).bits)),
-  network_hostmask: (a: string) => formatHost(maskedBytes(new Uint8Array(read(a).bytes.length), read(a).bits, true)),
+  network_network: network,
+  network_broadcast: ofAddress(({ bytes, bits }) => inet(maskedBytes(bytes, bits, true), bits)),
+  network_netmask: ofAddress(({ bytes, bits }) =>
+    formatHost(
+      maskedBytes(
+        bytes.map(() => 255),
+        bits,
+      ),
+    ),
+  ),
+  network_hostmask: ofAddress(({ bytes, bits }) =>
+    formatHost(
+      maskedBytes(
+        bytes.map(() => 0),
+        bits,
+        true,
+      ),
+    ),
+  ),
   network_sub: (a: string, b: string) => within(read(a), read(b), true),
   network_subeq: (a: string, b: string) => within(read(a), read(b), false),
   network_sup: (a: string, b: string) => within(read(b), read(a), true),
@@ -133,36 +178,33 @@ export const networkCode: Record<string, FunctionCode> = {
   inet_merge: merge,
   inet_abbrev: (a: string) => a,
   cidr_abbrev: abbreviateCidr,
-  inet_to_cidr: (a: string) => cidr(maskedBytes(read(a).bytes, read(a).bits), read(a).bits),
-  inet_set_masklen: (a: string, bits: number) => inet(read(a).bytes, checkMask(bits, read(a))),
-  cidr_set_masklen(a: string, bits: number) {
-    const checked = checkMask(bits, read(a))
-    return cidr(maskedBytes(read(a).bytes, checked), checked)
-  },
-  inetnot: (a: string) =>
+  inet_to_cidr: network,
+  inet_set_masklen: ofAddress((a, bits: number) => inet(a.bytes, checkMask(bits, a))),
+  cidr_set_masklen: ofAddress((a, bits: number) => {
+    const checked = checkMask(bits, a)
+    return cidr(maskedBytes(a.bytes, checked), checked)
+  }),
+  inetnot: ofAddress(({ bytes, bits }) =>
     inet(
-      read(a).bytes.map((byte) => ~byte & 0xff),
-      read(a).bits,
+      bytes.map((byte) => byte ^ 0xff),
+      bits,
     ),
+  ),
   inetand: bitwise('AND', (a, b) => a & b),
   inetor: bitwise('OR', (a, b) => a | b),
-  inetpl: (a: string, by: Int8) => offset(read(a), BigInt(by)),
+  inetpl: ofAddress(offset),
   inetmi_int8(a: string, by: Int8) {
     // PostgreSQL's negation overflows here, so its result is wrong.
-    if (BigInt(by) === -(2n ** 63n)) throw new DbError('numeric_value_out_of_range', 'result is out of range')
-    return offset(read(a), -BigInt(by))
+    if (by === -(2n ** 63n)) throw outOfRange()
+    return offset(read(a), -by)
   },
-  'int8pl_inet(int8,inet)': (by: Int8, a: string) => offset(read(a), BigInt(by)),
+  'int8pl_inet(int8,inet)': (by: Int8, a: string) => offset(read(a), by),
   inetmi(left: string, right: string) {
     const a = read(left)
     const b = read(right)
     if (a.bytes.length !== b.bytes.length) {
       throw new DbError('invalid_parameter_value', 'cannot subtract inet values of different sizes')
     }
-    const difference = toBig(a.bytes) - toBig(b.bytes)
-    if (BigInt.asIntN(64, difference) !== difference) {
-      throw new DbError('numeric_value_out_of_range', 'result is out of range')
-    }
-    return toInt8(difference)
+    return difference(a.bytes, b.bytes)
   },
 }

@@ -7,8 +7,8 @@
  */
 
 import { requireOrderingThread } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
 import { byteaOid } from '../types/oids.ts'
+import { scratch, takeBytes } from '../types/scratch.ts'
 import type { TypeContext } from '../types/type.ts'
 import { aggregateKey } from './aggregate/aggregates.ts'
 import { builtinAggregates, builtinCode, builtinMakers, builtinSetMakers, builtinWindows } from './builtin-code.ts'
@@ -54,9 +54,9 @@ export function registerSetCode(source: string, maker: FunctionMaker): void {
 const send: FunctionMaker = ({ argTypes }, { types }) => {
   const type = types.type(argTypes[0])
   return (value) => {
-    const out = new ByteWriter(16)
+    const out = scratch()
     type.encode(value, out, true)
-    return out.copy()
+    return takeBytes(out)
   }
 }
 

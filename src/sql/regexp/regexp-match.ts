@@ -8,7 +8,8 @@
  * Not here: SQL functions (regexp.ts), syntax (regexp-translate.ts), the automaton (regexp-automaton.ts).
  */
 
-import { charge, DbError, knobs, progress, reserve, TextCache } from '../../base/index.ts'
+import { charge, DbError, knobs, progress, reserve } from '../../base/index.ts'
+import { cachedParser } from './parse-cache.ts'
 import { Automaton, maxStates } from './regexp-automaton.ts'
 import { type Capturer, capturerOf, type GroupSpans } from './regexp-captures.ts'
 import type { Alphabet } from './regexp-letters.ts'
@@ -86,6 +87,7 @@ export class Regexp {
 
   /** The first match. */
   first(text: string): Match | undefined {
+    if (text.length <= this.#longest) return this.#exec(text, 0) ?? undefined
     for (const match of this.matches(text, 0, 1)) return match
     return undefined
   }
@@ -202,8 +204,6 @@ function kept(match: Match): Match {
   return match
 }
 
-const cache = new TextCache<Regexp>(512, 262_144)
-
 function defaults(): RegexpOptions {
   return {
     insensitive: false,
@@ -223,20 +223,17 @@ export function withAlphabet(pattern: string, alphabet: 'ascii' | 'turkic'): str
   return alphabetMarks[alphabet] + pattern
 }
 
-/** The compiled expression; the last ones are remembered. `flags` without g. */
-export function compileRegexp(pattern: string, flags: string): Regexp {
-  const key = `${flags}/${pattern}`
-  const known = cache.get(key)
-  if (known !== undefined) return known
+/** Returns the compiled expression of a pattern, and flags without g. */
+export const compileRegexp = cachedParser(compile, ({ states }) => states)
+
+function compile(pattern: string, flags: string): Regexp {
   if (pattern.length > maxPatternLength) throw tooComplex()
   if (pattern.length > 1000) charge(25 * pattern.length)
   const options = defaults()
   applyFlags(flags, options)
   for (const [alphabet, mark] of Object.entries(alphabetMarks))
     if (pattern.includes(mark)) [pattern, options.alphabet] = [pattern.replace(mark, ''), alphabet as Alphabet]
-  const made = new Regexp(translateRegexp(pattern, options))
-  cache.set(key, made, Math.max(key.length, made.states))
-  return made
+  return new Regexp(translateRegexp(pattern, options))
 }
 
 /** XQuery's flags as ours: there the dot stops at newlines unless s is given. */

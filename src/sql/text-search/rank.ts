@@ -10,7 +10,9 @@
  * The manual gives no formulas. The constants and the single-precision rounding reproduce PostgreSQL's digits, which
  * test/sql/scripts/ranking.sql checks.
  */
+
 import { charge, DbError, reserve } from '../../base/index.ts'
+import { lastParsed } from '../regexp/parse-cache.ts'
 import type { SqlArray } from '../types/container/array.ts'
 import { compareText } from '../types/string/code-points.ts'
 import type { QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
@@ -80,15 +82,24 @@ const discountSum = 1.64493406685
 
 /** The discounted weights of a lexeme's occurrences, in which the heaviest occurrence keeps its full weight. */
 function discountedWeight(weights: Weights, occurrences: Occurrences): number {
-  const full = occurrences?.map((place) => weights[weightOf(place)]) ?? [weights[0]]
-  const discounted = full.map((weight, i) => float4(weight / (i + 1) ** 2))
-  const heaviest = full.indexOf(Math.max(...full))
-  const total = discounted.reduce((sum, weight) => float4(sum + weight))
-  return float4(float4(total + full[heaviest]) - discounted[heaviest])
+  let total = 0
+  let heaviest = -1
+  let heaviestDiscounted = 0
+  for (let i = 0; i < (occurrences?.length ?? 1); i++) {
+    const weight = weights[occurrences === undefined ? 0 : weightOf(occurrences[i])]
+    const discounted = float4(weight / ((i + 1) * (i + 1)))
+    total = float4(total + discounted)
+    if (weight <= heaviest) continue
+    heaviest = weight
+    heaviestDiscounted = discounted
+  }
+  return float4(float4(total + heaviest) - heaviestDiscounted)
 }
 
 function frequency(weights: Weights, terms: readonly (readonly Occurrences[])[]): number {
-  const total = terms.flat().reduce((sum, lexeme) => float4(sum + discountedWeight(weights, lexeme) / discountSum), 0)
+  let total = 0
+  for (const lexemes of terms)
+    for (const lexeme of lexemes) total = float4(total + discountedWeight(weights, lexeme) / discountSum)
   return float4(total / terms.length)
 }
 
@@ -130,12 +141,15 @@ function proximity(weights: Weights, terms: readonly (readonly Occurrences[])[])
   return score ?? float4(1e-20)
 }
 
+/** A query is usually the same in every row. */
+const distinctTerms = lastParsed((root: QueryNode): WordNode[] =>
+  [...Map.groupBy(termsOf(root), ({ text }) => text)].sort(([a], [b]) => compareText(a, b)).map(([, [term]]) => term),
+)
+
 /** ts_rank. It ignores negation and the query's weight labels, and counts a repeated term once. */
 export function rank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
   if (root === undefined || vector.words.length === 0) return 0
-  const terms = [...Map.groupBy(termsOf(root), ({ text }) => text)]
-    .sort(([a], [b]) => compareText(a, b))
-    .map(([, [term]]) => lexemesOf(vector, term).map((lexeme) => vector.places[lexeme]))
+  const terms = distinctTerms(root).map((term) => lexemesOf(vector, term).map((lexeme) => vector.places[lexeme]))
   const needsSeveral = terms.length > 1 && (root.kind === 'and' || root.kind === 'phrase')
   const score = needsSeveral ? proximity(weights, terms) : frequency(weights, terms)
   return normalized(score, normalization, { vector, base: 2, spacing: 1 }, float4)

@@ -104,14 +104,44 @@ export function invalidBinary(typeName: string): DbError {
   return new DbError('invalid_binary_representation', `incorrect binary data format for type ${typeName}`)
 }
 
+export function shortData(): DbError {
+  return new DbError('protocol_violation', 'insufficient data left in message')
+}
+
+/** Returns the end of a field that starts with its 32-bit length at `at`. */
+export function fieldEnd(bytes: Uint8Array, at: number, end: number): number {
+  const length = end - at < 4 ? -1 : readI32(bytes, at)
+  if (length < 0 || length > end - at - 4) throw shortData()
+  return at + 4 + length
+}
+
 /** Checks the length of a fixed-size binary value. */
 export function expectLength(start: number, end: number, length: number): void {
-  if (end - start < length) throw new DbError('protocol_violation', 'insufficient data left in message')
+  if (end - start < length) throw shortData()
   if (end - start > length) throw new DbError('invalid_binary_representation', 'incorrect binary data format')
 }
 
 export function readI32(b: Uint8Array, at: number): number {
   return (b[at] << 24) | (b[at + 1] << 16) | (b[at + 2] << 8) | b[at + 3]
+}
+
+const word = new DataView(new ArrayBuffer(8))
+
+export function readF32(b: Uint8Array, at: number): number {
+  word.setInt32(0, readI32(b, at))
+  return word.getFloat32(0)
+}
+
+export function readF64(b: Uint8Array, at: number): number {
+  word.setInt32(0, readI32(b, at))
+  word.setInt32(4, readI32(b, at + 4))
+  return word.getFloat64(0)
+}
+
+/** The position of the first zero byte, or -1. A Buffer's `indexOf` is a native call, which takes longer than a word. */
+export function zeroAt(b: Uint8Array, start: number, end: number): number {
+  for (let at = start; at < end; at++) if (b[at] === 0) return at
+  return -1
 }
 
 /** A 64-bit integer: a number when safe, else a bigint. */
@@ -122,7 +152,9 @@ export function readI64(b: Uint8Array, at: number): number | bigint {
     const value = high * 0x1_0000_0000 + low
     if (value !== -0x20000000000000) return value
   }
-  return (BigInt(high) << 32n) | BigInt(low)
+  word.setInt32(0, high)
+  word.setUint32(4, low)
+  return word.getBigInt64(0)
 }
 
 /** Writes a safe integer or bigint as 8 bytes. */

@@ -3,12 +3,14 @@
  *
  * Not here: resolving names (the catalog behind TypeContext.names).
  */
+
 import { DbError } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
+import type { ByteWriter } from '../../encoding/index.ts'
 import { BaseType, canonical, expectLength, invalidSyntax, readI32, readI64, writeI64 } from './base-type.ts'
 import { formatArray, SqlArray } from './container/array.ts'
 import { keyBytes, skipKeyBytes } from './key-encoding.ts'
 import { UnsignedType } from './number/integers.ts'
+import { scratch, takeBytes } from './scratch.ts'
 import { formatHex } from './string/bytea.ts'
 import { TextType } from './string/text.ts'
 import type { RegKind, TypeContext, Value } from './type.ts'
@@ -65,20 +67,30 @@ export class TidType extends BaseType {
   }
 
   override compare(a: string, b: string): number {
-    // Primary keys lie within the first page, so that ranges of pages cover each of them once.
-    const [x, y] = [a, b].map((tid) => (tid.includes(',') ? tid.slice(1, -1).split(',').map(Number) : [0, 1.5]))
-    return x[0] - y[0] || x[1] - y[1] || (a < b ? -1 : a > b ? 1 : 0)
+    return placeOf(a) - placeOf(b) || (a < b ? -1 : a > b ? 1 : 0)
   }
 
   override encodeKey(value: string, out: ByteWriter): void {
-    const bytes = new ByteWriter(16)
+    const bytes = scratch()
     this.encode(value, bytes)
-    keyBytes(bytes.bytes, out)
+    keyBytes(takeBytes(bytes), out)
   }
 
   override skipKey(bytes: Uint8Array, start: number): number {
     return skipKeyBytes(bytes, start)
   }
+}
+
+/** Returns block × 65536 + offset. Primary keys lie within the first page, so that ranges of pages cover each of them once. */
+function placeOf(tid: string): number {
+  let block = -1
+  let value = 0
+  for (let i = 1; i < tid.length - 1; i++) {
+    const code = tid.charCodeAt(i)
+    if (code === 0x2c) block = value
+    value = code === 0x2c ? 0 : value * 10 + code - 0x30
+  }
+  return block < 0 ? 1.5 : block * 0x10000 + value
 }
 
 export const rowIdsPerPage = 0xffff

@@ -1,6 +1,7 @@
 /** Binary equality, which tells whether an update changed a value. Equal values may differ: 1.0 and 1.00, 0 and -0, citext. */
+
 import { sameBytes } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
+import { scratch, takeBytes } from './scratch.ts'
 import type { Type, Value } from './type.ts'
 
 export function isIdentical(type: Type, a: Value, b: Value): boolean {
@@ -12,7 +13,7 @@ export function isIdentical(type: Type, a: Value, b: Value): boolean {
 }
 
 function bytesOf(type: Type, value: Value): Uint8Array {
-  const out = new ByteWriter(64)
+  const out = scratch()
   type.encode(value, out)
-  return out.bytes
+  return takeBytes(out)
 }

@@ -8,118 +8,170 @@
  * Not here: operators and functions (functions/network.ts).
  */
 
-import { compareBytes, DbError } from '../../base/index.ts'
+import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
-import { BaseType, invalidSyntax, type TypeFacts } from './base-type.ts'
+import { BaseType, invalidSyntax, shortData, type TypeFacts, writeInteger } from './base-type.ts'
+import { scratch, takeText } from './scratch.ts'
 import type { TypeContext } from './type.ts'
 
 /** An address taken apart: 4 or 16 bytes and how many bits are the network. */
 export interface Address {
-  readonly bytes: Uint8Array
+  readonly bytes: readonly number[]
   readonly bits: number
 }
 
-function parseFour(text: string, partial: boolean): Uint8Array | undefined {
-  const parts = text.split('.')
-  if (parts.length > 4 || (parts.length < 4 && !partial)) return undefined
-  const bytes = new Uint8Array(4)
-  for (let i = 0; i < parts.length; i++) {
-    if (!/^\d{1,3}$/.test(parts[i]) || Number(parts[i]) > 255) return undefined
-    bytes[i] = Number(parts[i])
+/** Reads one to three digits. Returns NaN for anything else. */
+function decimal(text: string, start: number, end: number): number {
+  let value = end > start && end - start <= 3 ? 0 : Number.NaN
+  for (let at = start; at < end; at++) {
+    const digit = text.charCodeAt(at) - 0x30
+    value = digit >= 0 && digit <= 9 ? value * 10 + digit : Number.NaN
   }
-  return bytes
+  return value
 }
 
-function parseSix(text: string): Uint8Array | undefined {
-  let source = text
-  const tail = /:([\d.]+)$/.exec(source)
-  if (tail?.[1].includes('.')) {
-    const four = parseFour(tail[1], false)
-    if (four === undefined) return undefined
-    const words = [(four[0] << 8) | four[1], (four[2] << 8) | four[3]].map((word) => word.toString(16))
-    source = source.slice(0, -tail[1].length) + words.join(':')
-  }
-  const halves = source.split('::')
-  if (halves.length > 2) return undefined
-  const words = (half: string) => (half === '' ? [] : half.split(':'))
-  const front = words(halves[0])
-  const back = halves.length === 2 ? words(halves[1]) : []
-  const missing = 8 - front.length - back.length
-  if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
-  const all = [...front, ...Array<string>(missing).fill('0'), ...back]
-  const bytes = new Uint8Array(16)
-  for (let i = 0; i < 8; i++) {
-    if (!/^[0-9a-fA-F]{1,4}$/.test(all[i])) return undefined
-    const word = Number.parseInt(all[i], 16)
-    bytes[i * 2] = word >> 8
-    bytes[i * 2 + 1] = word & 0xff
-  }
-  return bytes
+/** Returns -16 ** 4 for another character, so that a group of up to four digits with one is negative. */
+function hexDigit(code: number): number {
+  if (code >= 0x30 && code <= 0x39) return code - 0x30
+  return (code | 0x20) >= 0x61 && (code | 0x20) <= 0x66 ? (code | 0x20) - 0x57 : -0x10000
 }
+
+/** @param partial whether trailing octets may be omitted */
+function parseFour(text: string, start: number, end: number, partial: boolean): number[] | undefined {
+  const bytes = [0, 0, 0, 0]
+  let count = 0
+  for (let at = start, from = start; at <= end; at++) {
+    if (at < end && text.charCodeAt(at) !== 0x2e) continue
+    const octet = decimal(text, from, at)
+    if (!(octet <= 255) || count === 4) return undefined
+    bytes[count++] = octet | 0
+    from = at + 1
+  }
+  return count === 4 || partial ? bytes : undefined
+}
+
+function parseSix(text: string, end: number): number[] | undefined {
+  const bytes: number[] = []
+  /** The number of bytes before "::". */
+  let gap = text.startsWith('::') ? 0 : -1
+  for (let at = gap === 0 ? 2 : 0; at < end; ) {
+    const from = at
+    let word = 0
+    for (; at < end && at < from + 4 && text[at] !== ':' && text[at] !== '.'; at++)
+      word = word * 16 + hexDigit(text.charCodeAt(at))
+    if (text[at] === '.') {
+      const four = parseFour(text, from, end, false)
+      if (four === undefined) return undefined
+      bytes.push(...four)
+      break
+    }
+    if (at === from || word < 0 || bytes.push(word >> 8, word & 0xff) > 16) return undefined
+    if (at < end && (text[at++] !== ':' || at === end)) return undefined
+    if (text[at] === ':' && gap < 0) {
+      gap = bytes.length
+      at++
+    }
+  }
+  const missing = 16 - bytes.length
+  if (gap < 0 ? missing !== 0 : missing <= 0) return undefined
+  return zeros.map((_, i) => (i < gap ? bytes[i] : i < gap + missing ? 0 : bytes[i - missing]))
+}
+
+const zeros = Array.from({ length: 16 }, () => 0)
 
 /** undefined when the text is no address. */
 export function parseAddress(text: string, cidr = false): Address | undefined {
-  const [address, mask, ...more] = text.split('/')
-  if (more.length > 0) return undefined
-  const bytes = address.includes(':') ? parseSix(address) : parseFour(address, cidr)
+  let end = 0
+  let isSix = false
+  for (; end < text.length && text.charCodeAt(end) !== 0x2f; end++) isSix ||= text.charCodeAt(end) === 0x3a
+  const bytes = isSix ? parseSix(text, end) : parseFour(text, 0, end, cidr)
   if (bytes === undefined) return undefined
-  let bits = bytes.length * 8
-  if (mask !== undefined) {
-    if (!/^\d{1,3}$/.test(mask) || Number(mask) > bits) return undefined
-    bits = Number(mask)
-  } else if (cidr && bytes.length === 4) {
-    bits = classBits(bytes, address.split('.').length)
-  }
-  return { bytes, bits }
+  if (end === text.length)
+    return { bytes, bits: cidr && !isSix ? classBits(bytes, text.split('.').length) : bytes.length * 8 }
+  const bits = decimal(text, end + 1, text.length)
+  return bits <= bytes.length * 8 ? { bytes, bits: bits | 0 } : undefined
 }
 
 /** The classful mask of an abbreviated IPv4 network. */
-function classBits(bytes: Uint8Array, parts: number): number {
+function classBits(bytes: readonly number[], parts: number): number {
   if (parts === 4) return 32
   const first = bytes[0]
   const byClass = first >= 240 ? 32 : first >= 224 ? 8 : first >= 192 ? 24 : first >= 128 ? 16 : 8
   return Math.max(byClass, parts * 8)
 }
 
-/** The address without mask. */
-export function formatHost(bytes: Uint8Array): string {
-  if (bytes.length === 4) return bytes.join('.')
-  const words: number[] = []
-  for (let i = 0; i < 16; i += 2) words.push((bytes[i] << 8) | bytes[i + 1])
-  let best = -1
-  let bestLength = 1
-  for (let i = 0; i < 8; i++) {
-    let length = 0
-    while (i + length < 8 && words[i + length] === 0) length++
-    if (length > bestLength) {
-      best = i
-      bestLength = length
-    }
+const hexCodes = Buffer.from('0123456789abcdef')
+
+function writeFour(bytes: ArrayLike<number>, start: number, out: ByteWriter): void {
+  for (let i = 0; i < 4; i++) {
+    if (i > 0) out.u8(0x2e)
+    writeInteger(bytes[start + i], out)
   }
-  const mapped = best === 0 && (bestLength === 6 || (bestLength === 5 && words[5] === 0xffff))
-  const hex = (list: number[]) => list.map((word) => word.toString(16)).join(':')
-  if (mapped && bytes.length === 16 && bestLength >= 5) {
-    const four = bytes.subarray(12).join('.')
-    return bestLength === 6 ? `::${four}` : `::ffff:${four}`
-  }
-  if (best < 0) return hex(words)
-  return `${hex(words.slice(0, best))}::${hex(words.slice(best + bestLength))}`
 }
 
-export function formatAddress(address: Address, alwaysMask: boolean): string {
-  const host = formatHost(address.bytes)
-  return alwaysMask || address.bits < address.bytes.length * 8 ? `${host}/${address.bits}` : host
+/** The first longest run of two or more zero groups becomes "::" (RFC 5952). */
+function writeSix(bytes: ArrayLike<number>, start: number, out: ByteWriter): void {
+  const word = (i: number): number => (bytes[start + 2 * i] << 8) | bytes[start + 2 * i + 1]
+  let gap = -1
+  let gapLength = 1
+  for (let i = 0, run = 0; i < 8; i++) {
+    run = word(i) === 0 ? run + 1 : 0
+    if (run <= gapLength) continue
+    gap = i + 1 - run
+    gapLength = run
+  }
+  const endsInFour = gap === 0 && (gapLength === 6 || (gapLength === 5 && word(5) === 0xffff))
+  for (let i = 0; i < 8; i++) {
+    if (i === gap) {
+      out.u8(0x3a)
+      i += gapLength - 1
+      if (i === 7) out.u8(0x3a)
+      continue
+    }
+    if (i > 0) out.u8(0x3a)
+    if (i === 6 && endsInFour) return writeFour(bytes, start + 12, out)
+    const group = word(i)
+    for (let shift = 12; shift >= 0; shift -= 4)
+      if (shift === 0 || group >> shift !== 0) out.u8(hexCodes[(group >> shift) & 15])
+  }
+}
+
+function addressText(bytes: ArrayLike<number>, start: number, size: number, bits: number, alwaysMask: boolean): string {
+  const out = scratch()
+  if (size === 4) writeFour(bytes, start, out)
+  else writeSix(bytes, start, out)
+  if (alwaysMask || bits < size * 8) {
+    out.u8(0x2f)
+    writeInteger(bits, out)
+  }
+  return takeText(out)
+}
+
+/** The address without mask. */
+export function formatHost(bytes: readonly number[]): string {
+  return addressText(bytes, 0, bytes.length, bytes.length * 8, false)
+}
+
+export function formatAddress({ bytes, bits }: Address, alwaysMask: boolean): string {
+  return addressText(bytes, 0, bytes.length, bits, alwaysMask)
 }
 
 /** The bytes with all bits after the first `bits` cleared (or set). */
-export function maskedBytes(bytes: Uint8Array, bits: number, set = false): Uint8Array {
-  const out = new Uint8Array(bytes)
-  for (let i = 0; i < out.length; i++) {
-    const kept = Math.min(Math.max(bits - i * 8, 0), 8)
-    const mask = (0xff00 >> kept) & 0xff
-    out[i] = set ? out[i] | (0xff & ~mask) : out[i] & mask
-  }
-  return out
+export function maskedBytes(bytes: readonly number[], bits: number, set = false): number[] {
+  return bytes.map((byte, i) => {
+    const host = 0xff >> Math.min(Math.max(bits - i * 8, 0), 8)
+    return set ? byte | host : byte & ~host
+  })
+}
+
+/** The number of leading bits that two addresses of one family share. */
+export function commonBits(a: readonly number[], b: readonly number[]): number {
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return i * 8 + Math.clz32(a[i] ^ b[i]) - 24
+  return a.length * 8
+}
+
+function hasHostBits({ bytes, bits }: Address): boolean {
+  return commonBits(maskedBytes(bytes, bits), bytes) < bytes.length * 8
 }
 
 export class InetType extends BaseType {
@@ -133,7 +185,7 @@ export class InetType extends BaseType {
   parse(text: string): string {
     const address = parseAddress(text, this.#cidr)
     if (address === undefined) throw invalidSyntax(this.name, text)
-    if (this.#cidr && compareBytes(maskedBytes(address.bytes, address.bits), address.bytes) !== 0) {
+    if (this.#cidr && hasHostBits(address)) {
       throw new DbError('invalid_text_representation', `invalid cidr value: "${text}"`, {
         detail: 'Value has bits set to right of mask.',
       })
@@ -158,7 +210,7 @@ export class InetType extends BaseType {
     out.u8(bits)
     out.u8(this.#cidr ? 1 : 0)
     out.u8(bytes.length)
-    out.raw(bytes)
+    for (const byte of bytes) out.u8(byte)
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): string {
@@ -166,10 +218,10 @@ export class InetType extends BaseType {
     if (end - start !== 4 + size || (size !== 4 && size !== 16) || bytes[start + 1] > size * 8) {
       throw new DbError('invalid_binary_representation', `invalid length in external "${this.name}" value`)
     }
-    const address = { bytes: bytes.slice(start + 4, end), bits: bytes[start + 1] }
-    if (client && this.#cidr && compareBytes(maskedBytes(address.bytes, address.bits), address.bytes) !== 0)
+    const text = addressText(bytes, start + 4, size, bytes[start + 1], this.#cidr)
+    if (client && this.#cidr && hasHostBits(parseAddress(text)!))
       throw new DbError('invalid_binary_representation', 'invalid external "cidr" value')
-    return formatAddress(address, this.#cidr)
+    return text
   }
 
   override compare(a: string, b: string): number {
@@ -179,9 +231,9 @@ export class InetType extends BaseType {
   override encodeKey(value: string, out: ByteWriter): void {
     const { bytes, bits } = parseAddress(value)!
     out.u8(bytes.length)
-    out.raw(maskedBytes(bytes, bits))
+    for (const byte of maskedBytes(bytes, bits)) out.u8(byte)
     out.u8(bits)
-    out.raw(bytes)
+    for (const byte of bytes) out.u8(byte)
   }
 
   override skipKey(bytes: Uint8Array, start: number): number {
@@ -192,10 +244,37 @@ export class InetType extends BaseType {
 /** Networks first: the common part of both masks, then the mask's length, then the whole address. */
 function compareAddresses(a: Address, b: Address): number {
   if (a.bytes.length !== b.bytes.length) return a.bytes.length - b.bytes.length
-  const bits = Math.min(a.bits, b.bits)
-  const order = compareBytes(maskedBytes(a.bytes, bits), maskedBytes(b.bytes, bits))
-  return order || a.bits - b.bits || compareBytes(a.bytes, b.bytes)
+  const common = commonBits(a.bytes, b.bytes)
+  const order = common === a.bytes.length * 8 ? 0 : a.bytes[common >> 3] - b.bytes[common >> 3]
+  return common < Math.min(a.bits, b.bits) ? order : a.bits - b.bits || order
 }
+
+const pair = '(?:[0-9a-fA-F]{2})'
+const sixBytes = new RegExp(
+  `^(?:${pair}([:-])(?:${pair}\\1){4}${pair}|${pair}{3}[:-]${pair}{3}|(?:${pair}{2}[.-]){2}${pair}{2}|${pair}{6})$`,
+)
+const eightBytes = new RegExp(
+  `^(?:${pair}([:-])(?:${pair}\\1){6}${pair}|${pair}{3}[:-]${pair}{5}|(?:${pair}{2}[.:-]){3}${pair}{2}|${pair}{8})$`,
+)
+
+/** Returns the bytes of a MAC address in canonical form. */
+export function macBytes(text: string): number[] {
+  const bytes: number[] = []
+  for (let at = 0; at < text.length; at += 3)
+    bytes.push(hexDigit(text.charCodeAt(at)) * 16 + hexDigit(text.charCodeAt(at + 1)))
+  return bytes
+}
+
+export function macText(bytes: ArrayLike<number>, start = 0, end = bytes.length): string {
+  const out = scratch()
+  for (let i = start; i < end; i++) {
+    if (i > start) out.u8(0x3a)
+    out.u16((hexCodes[(bytes[i] >> 4) & 15] << 8) | hexCodes[bytes[i] & 15])
+  }
+  return takeText(out)
+}
+
+export const widenedMac = (text: string): string => `${text.slice(0, 8)}:ff:fe:${text.slice(9)}`
 
 /** macaddr (6 bytes) and macaddr8 (8 bytes; six are widened with ff:fe). */
 export class MacType extends BaseType {
@@ -208,17 +287,9 @@ export class MacType extends BaseType {
 
   parse(text: string): string {
     const bare = text.trim()
-    const pairs = '(?:[0-9a-fA-F]{2})'
-    const six = new RegExp(
-      `^(?:${pairs}([:-])(?:${pairs}\\1){4}${pairs}|${pairs}{3}[:-]${pairs}{3}|(?:${pairs}{2}[.-]){2}${pairs}{2}|${pairs}{6})$`,
-    )
-    const eight = new RegExp(
-      `^(?:${pairs}([:-])(?:${pairs}\\1){6}${pairs}|${pairs}{3}[:-]${pairs}{5}|(?:${pairs}{2}[.:-]){3}${pairs}{2}|${pairs}{8})$`,
-    )
-    const digits = bare.replace(/[^0-9a-fA-F]/g, '').toLowerCase()
-    if (six.test(bare)) return spaced(this.#bytes === 6 ? digits : `${digits.slice(0, 6)}fffe${digits.slice(6)}`)
-    if (this.#bytes === 8 && eight.test(bare)) return spaced(digits)
-    throw invalidSyntax(this.name, text)
+    if (!sixBytes.test(bare) && !(this.#bytes === 8 && eightBytes.test(bare))) throw invalidSyntax(this.name, text)
+    const bytes = Buffer.from(bare.replace(/[.:-]/g, ''), 'hex')
+    return this.decode(bytes, 0, bytes.length)
   }
 
   format(value: string): string {
@@ -226,14 +297,13 @@ export class MacType extends BaseType {
   }
 
   encode(value: string, out: ByteWriter): void {
-    for (const pair of value.split(':')) out.u8(Number.parseInt(pair, 16))
+    for (const byte of macBytes(value)) out.u8(byte)
   }
 
   decode(bytes: Uint8Array, start: number, end: number): string {
-    const hex = Buffer.prototype.hexSlice.call(bytes, start, end) as string
-    if (end - start === 6 && this.#bytes === 8) return spaced(`${hex.slice(0, 6)}fffe${hex.slice(6)}`)
-    if (end - start !== this.#bytes) throw new DbError('protocol_violation', 'insufficient data left in message')
-    return spaced(hex)
+    if (end - start === 6 && this.#bytes === 8) return widenedMac(macText(bytes, start, end))
+    if (end - start !== this.#bytes) throw shortData()
+    return macText(bytes, start, end)
   }
 
   override compare(a: string, b: string): number {
@@ -247,8 +317,4 @@ export class MacType extends BaseType {
   override skipKey(_bytes: Uint8Array, start: number): number {
     return start + this.#bytes
   }
-}
-
-function spaced(hex: string): string {
-  return hex.replace(/..(?=.)/g, '$&:')
 }

@@ -345,6 +345,9 @@ const arrayAgg: AggregateCode<Collected> = {
   finish: (state) => (state.items.length === 0 ? null : arrayOf(state.element, state.items.slice())),
 }
 
+const sameSizes = (a: readonly number[], b: readonly number[]): boolean =>
+  a.length === b.length && a.every((size, i) => size === b[i])
+
 /** array_agg of arrays: one more dimension; all must have the same shape. */
 const arrayOfArrays: AggregateCode<{ arrays: SqlArray[] }> = {
   strict: false,
@@ -355,7 +358,7 @@ const arrayOfArrays: AggregateCode<{ arrays: SqlArray[] }> = {
     if (value.dimensions.length === 0) throw new DbError('array_subscript_error', 'cannot accumulate empty arrays')
     requireDimensions(value.dimensions.length + 1)
     const first = state.arrays[0]
-    if (first !== undefined && String(first.dimensions) !== String(value.dimensions)) {
+    if (first !== undefined && !sameSizes(first.dimensions, value.dimensions)) {
       throw new DbError('array_subscript_error', 'cannot accumulate arrays of different dimensionality')
     }
     state.arrays.push(value)
@@ -365,7 +368,8 @@ const arrayOfArrays: AggregateCode<{ arrays: SqlArray[] }> = {
     const first = state.arrays[0]
     if (first === undefined) return null
     const dimensions = [state.arrays.length, ...first.dimensions]
-    const items = state.arrays.flatMap((array) => array.items as Value[])
+    const items: Value[] = []
+    for (const array of state.arrays) for (const item of array.items) items.push(item)
     return new SqlArray(first.elementOid, dimensions, [1, ...first.lowerBounds], items)
   },
 }

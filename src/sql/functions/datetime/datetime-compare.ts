@@ -72,26 +72,19 @@ for (const [name, compare] of Object.entries(crossOrders)) {
 
 /** SQL's OVERLAPS of [s1, e1) and [s2, e2) with NULLs: the ends may be given in either order. */
 function overlaps(compare: (a: Value, b: Value) => number): FunctionCode {
-  const normal = (start: Value, end: Value): [Value, Value] | undefined => {
-    if (start === null && end === null) return undefined
-    if (start === null) return [end, null]
-    if (end === null) return [start, null]
-    return compare(start, end) > 0 ? [end, start] : [start, end]
+  const isSwapped = (start: Value, end: Value): boolean => start === null || (end !== null && compare(start, end) > 0)
+  /** Takes ordered periods, of which the first starts earlier. */
+  const reaches = (earlyEnd: Value, lateStart: Value, lateEnd: Value): boolean | null =>
+    earlyEnd === null ? null : compare(lateStart, earlyEnd) < 0 || (lateEnd === null ? null : false)
+  const test: FunctionCode = (s1, e1, s2, e2) => {
+    if ((s1 === null && e1 === null) || (s2 === null && e2 === null)) return null
+    if (isSwapped(s1, e1)) return test(e1, s1, s2, e2)
+    if (isSwapped(s2, e2)) return test(s1, e1, e2, s2)
+    const which = compare(s1, s2)
+    if (which === 0) return e1 === null || e2 === null ? null : true
+    return which < 0 ? reaches(e1, s2, e2) : reaches(e2, s1, e1)
   }
-  return (s1, e1, s2, e2) => {
-    const first = normal(s1, e1)
-    const second = normal(s2, e2)
-    if (first === undefined || second === undefined) return null
-    const which = compare(first[0], second[0])
-    if (which === 0) {
-      if (first[1] === null || second[1] === null) return null
-      return true
-    }
-    const [early, late] = which > 0 ? [second, first] : [first, second]
-    if (early[1] === null) return null
-    if (compare(late[0], early[1]) < 0) return true
-    return late[1] === null ? null : false
-  }
+  return test
 }
 
 const timestampOverlaps = overlaps(order)

@@ -5,9 +5,12 @@
  * end (year, epoch, …), else NULL.
  * Not here: arithmetic (datetime.ts).
  */
-import { DbError, TextCache } from '../../../base/index.ts'
+
+import { DbError } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import {
   addMicros,
+  canonicalMicros,
   checkTimestamp,
   civilOf,
   dayMicros,
@@ -21,6 +24,7 @@ import {
   type Micros,
   microsOf,
   midnight,
+  negateMicros,
   timeOf,
   unixEpochDays,
   unixEpochSeconds,
@@ -71,19 +75,15 @@ const extraUnits: Record<string, Unit> = {
   timezone_m: 'timezone_minute',
 }
 
-/** A query asks for the same few names in each row. */
-const knownUnits = new TextCache<Unit>(100, 2000)
+const unitNamed = cachedParser((name): Unit | undefined => {
+  const lower = name.toLowerCase()
+  return intervalUnit(lower) ?? extraUnits[lower.slice(0, 10)]
+})
 
 function unitOf(name: string, typeName: string): Unit {
-  const known = knownUnits.get(name)
-  if (known !== undefined) return known
-  const lower = name.toLowerCase()
-  const unit = intervalUnit(lower) ?? extraUnits[lower.slice(0, 10)]
-  if (unit === undefined) {
-    throw new DbError('invalid_parameter_value', `unit "${lower}" not recognized for type ${typeName}`)
-  }
-  knownUnits.set(name, unit)
-  return unit
+  const unit = unitNamed(name)
+  if (unit !== undefined) return unit
+  throw new DbError('invalid_parameter_value', `unit "${name.toLowerCase()}" not recognized for type ${typeName}`)
 }
 
 function unsupported(name: string, typeName: string, detail?: string): DbError {
@@ -399,12 +399,14 @@ function bin(stride: Interval, value: Micros, origin: Micros): Micros {
     const message = 'timestamps cannot be binned into intervals containing months or years'
     throw new DbError('feature_not_supported', message)
   }
-  const width = BigInt(stride.days) * BigInt(dayMicros) + BigInt(stride.micros)
-  if (width <= 0n) throw new DbError('datetime_field_overflow', 'stride must be greater than zero')
-  const difference = BigInt(value) - BigInt(origin)
-  let start = difference - (difference % width)
-  if (difference % width < 0n) start -= width
-  return checkTimestamp(addMicros(origin, addMicros(0, start)))
+  const width = addMicros(microsOf(stride.days, 0), stride.micros)
+  if (width <= 0) throw new DbError('datetime_field_overflow', 'stride must be greater than zero')
+  const difference = addMicros(value, negateMicros(origin))
+  const rest =
+    typeof difference === 'number' && typeof width === 'number'
+      ? difference - Math.trunc(difference / width) * width
+      : canonicalMicros(BigInt(difference) % BigInt(width))
+  return checkTimestamp(addMicros(value, negateMicros(rest < 0 ? addMicros(rest, width) : rest)))
 }
 
 /** The difference in years, months, days and time: fields subtracted one by one, borrowing from the next. */

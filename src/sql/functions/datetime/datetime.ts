@@ -7,6 +7,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import { changingAbbreviation, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import {
   addMicros,
@@ -91,17 +92,22 @@ export function toLocal(value: Micros, zone: Zone): Micros {
 }
 
 /** A zone by abbreviation or name, as AT TIME ZONE takes it. */
-export function zoneNamed(name: string): Zone {
+export const zoneNamed = cachedParser((name): Zone => {
   const seconds = name.includes('/') ? undefined : zoneAbbreviation(name)
   return seconds === undefined ? zoneOf(name) : (changingAbbreviation(name) ?? fixedZone(seconds))
-}
+})
 
 function fixedZone(seconds: number): Zone {
+  return zoneEastOfUtc(String(seconds))
+}
+
+const zoneEastOfUtc = cachedParser((digits): Zone => {
+  const seconds = Number(digits)
   const size = Math.abs(seconds)
   const two = (n: number) => String(n).padStart(2, '0')
   const text = `${two(Math.floor(size / 3600))}:${two(Math.floor(size / 60) % 60)}:${two(size % 60)}`
   return zoneOf(`<zone>${seconds > 0 ? '-' : ''}${text}`)
-}
+})
 
 function intervalZone(interval: Interval, context: TypeContext): Zone {
   if (interval.months !== 0 || interval.days !== 0) {
@@ -330,11 +336,11 @@ const makers: Record<string, FunctionCode> = {
 }
 
 /** A zone argument: an offset counts east here, unlike in POSIX names. */
-function zoneForMake(name: string): Zone {
+const zoneForMake = cachedParser((name): Zone => {
   const offset = /^([+-])(\d{1,2})(?::?(\d{2}))?$/.exec(name)
   if (offset === null) return zoneNamed(name)
   const seconds = Number(offset[2]) * 3600 + Number(offset[3] ?? 0) * 60
   return fixedZone(offset[1] === '-' ? -seconds : seconds)
-}
+})
 
 export const datetimeCode: Record<string, FunctionCode> = { ...arithmetic, ...casts, ...zones, ...clocks, ...makers }

@@ -4,7 +4,7 @@
  * Not here: Metaphone (metaphone.ts, double-metaphone.ts).
  */
 import { DbError } from '../../../base/index.ts'
-import { utf8Length } from '../../types/string/code-points.ts'
+import { codePointLength, utf8Length } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
 import { doubleMetaphone } from './double-metaphone.ts'
 import { metaphone } from './metaphone.ts'
@@ -12,43 +12,53 @@ import { metaphone } from './metaphone.ts'
 /** Of arguments, in characters or bytes; the effort grows with its square. */
 const longest = 255
 
+/** The code points of the second text, and the cost of making each of its prefixes from the first text so far. */
+const target = new Int32Array(longest)
+const row = new Int32Array(longest + 1)
+
 /**
  * What it costs at least to make one text of the other by inserting, deleting and replacing letters.
  *
  * @param most of what is more, `most` + 1 is told, unless a text is empty; negative: everything is told
  */
 function levenshtein(a: string, b: string, insertion = 1, deletion = 1, replacement = 1, most = -1): number {
-  const from = [...a]
-  const to = [...b]
-  if (from.length === 0) return to.length * insertion
-  if (to.length === 0) return from.length * deletion
-  if (from.length > longest || to.length > longest)
+  const fromLength = codePointLength(a)
+  const toLength = codePointLength(b)
+  if (fromLength === 0) return toLength * insertion
+  if (toLength === 0) return fromLength * deletion
+  if (fromLength > longest || toLength > longest)
     throw new DbError('invalid_parameter_value', `levenshtein argument exceeds maximum length of ${longest} characters`)
-  /** Costs of making the first letters of `to` out of those of `from` so far. */
-  let row = Int32Array.from({ length: to.length + 1 }, (_, i) => i * insertion)
-  let next = new Int32Array(to.length + 1)
-  for (const letter of from) {
-    next[0] = row[0] + deletion
-    for (let i = 0; i < to.length; i++)
-      next[i + 1] = Math.min(row[i + 1] + deletion, next[i] + insertion, row[i] + (letter === to[i] ? 0 : replacement))
-    ;[row, next] = [next, row]
+  for (let i = 0, at = 0; i < toLength; at += target[i++] > 0xffff ? 2 : 1) target[i] = b.codePointAt(at)!
+  for (let i = 0; i <= toLength; i++) row[i] = i * insertion
+  for (let at = 0; at < a.length; at++) {
+    const letter = a.codePointAt(at)!
+    if (letter > 0xffff) at++
+    let diagonal = row[0]
+    row[0] += deletion
+    for (let i = 0; i < toLength; i++) {
+      const above = row[i + 1]
+      row[i + 1] = Math.min(above + deletion, row[i] + insertion, diagonal + (letter === target[i] ? 0 : replacement))
+      diagonal = above
+    }
   }
-  const cost = row[to.length]
+  const cost = row[toLength]
   return most >= 0 && cost > most ? most + 1 : cost
 }
 
 const soundexCodes = '01230120022455012623010202'
 const soundexLength = 4
-const codeOf = (letter: string): string => soundexCodes[letter.charCodeAt(0) - 65]
+const isLetter = (unit: number): boolean => (unit | 0x20) >= 0x61 && (unit | 0x20) <= 0x7a
+const codeOf = (unit: number): string | undefined => (isLetter(unit) ? soundexCodes[(unit | 0x20) - 0x61] : undefined)
 
 /** A letter and three digits for the consonants behind it; '' for a text without letters. */
 function soundex(text: string): string {
-  const letters = text.replace(/^[^A-Za-z]+/, '').replace(/[a-z]+/g, (ascii) => ascii.toUpperCase())
-  if (letters === '') return ''
-  let out = letters[0]
-  for (let i = 1; i < letters.length && out.length < soundexLength; i++) {
-    const code = codeOf(letters[i])
-    if (code !== undefined && code !== '0' && code !== codeOf(letters[i - 1])) out += code
+  let at = 0
+  while (at < text.length && !isLetter(text.charCodeAt(at))) at++
+  if (at === text.length) return ''
+  let out = String.fromCharCode(text.charCodeAt(at) & ~0x20)
+  for (at++; at < text.length && out.length < soundexLength; at++) {
+    const code = codeOf(text.charCodeAt(at))
+    if (code !== undefined && code !== '0' && code !== codeOf(text.charCodeAt(at - 1))) out += code
   }
   return out.padEnd(soundexLength, '0')
 }

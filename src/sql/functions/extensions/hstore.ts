@@ -3,12 +3,14 @@
  *
  * Not here: the type (types/extensions/hstore.ts), h['key'] (plan/expressions/compile-composite.ts).
  */
+
 import { DbError, reserve } from '../../../base/index.ts'
 import { arrayOf, SqlArray } from '../../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../../types/container/record.ts'
 import { Hstore, hstoreOf, textsOf } from '../../types/extensions/hstore.ts'
 import { hstoreOid, textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
+import { scratch, takeBytes } from '../../types/scratch.ts'
 import { utf8Length } from '../../types/string/code-points.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
@@ -24,7 +26,7 @@ const compare = (a: Hstore, b: Hstore): number => builtinType(hstoreOid).compare
 const keysIn = ({ items }: SqlArray): string[] => items.filter((item) => item !== null)
 
 export function concatenated(a: Hstore, b: Hstore): Hstore {
-  return hstoreOf([...b.keys, ...a.keys], [...b.values, ...a.values])
+  return hstoreOf(b.keys.concat(a.keys), b.values.concat(a.values))
 }
 
 const contains = (a: Hstore, b: Hstore): boolean => b.keys.every((key, i) => a.get(key) === b.values[i])
@@ -96,16 +98,18 @@ const populateRecord: FunctionMaker = (site, context) => {
 /** The bytes that PostgreSQL keeps the value in. */
 function storedBytes(value: Hstore): Uint8Array {
   const texts = textsOf(value)
-  const joined = Buffer.from(texts.join(''))
-  const out = Buffer.alloc(4 + 4 * texts.length + joined.length)
-  out.writeUInt32LE(0x8000_0000 + value.keys.length)
+  const out = scratch()
+  const word = (n: number): void => {
+    for (let shift = 0; shift < 32; shift += 8) out.u8(n >>> shift)
+  }
+  word(0x8000_0000 + value.keys.length)
   let end = 0
   texts.forEach((text, i) => {
     end += utf8Length(text ?? '')
-    out.writeUInt32LE(end + (i === 0 ? 0x8000_0000 : 0) + (text === null ? 0x4000_0000 : 0), 4 + 4 * i)
+    word(end + (i === 0 ? 0x8000_0000 : 0) + (text === null ? 0x4000_0000 : 0))
   })
-  out.set(joined, 4 + 4 * texts.length)
-  return out
+  for (const text of texts) out.utf8(text ?? '')
+  return takeBytes(out)
 }
 
 export const hstoreMakers: Record<string, FunctionMaker> = {

@@ -1,6 +1,7 @@
 /** The functions and operators of the ltree extension. */
 
 import { charge, DbError } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import {
   checkedPath,
@@ -16,20 +17,13 @@ import type { Value } from '../../types/type.ts'
 import { family } from '../comparisons.ts'
 import type { FunctionCode } from '../function.ts'
 
-/** A statement usually tests many paths against one pattern. */
-function remembering<T>(parse: (text: string) => T): (text: string) => T {
-  let last: { text: string; parsed: T } | undefined
-  return (text) => {
-    if (last?.text !== text) last = { text, parsed: parse(text) }
-    return last.parsed
-  }
-}
-
-const patternOf = remembering<readonly PathItem[]>(parsePathPattern)
-const searchOf = remembering(parseLabelSearch)
+const patternOf = cachedParser<readonly PathItem[]>(parsePathPattern)
+const searchOf = cachedParser(parseLabelSearch)
 
 function matchesLabel({ text, flags }: LabelPattern, label: string): boolean {
-  charge(1 + (flags.includes('%') ? text.length * label.length : 0))
+  charge(1)
+  if (flags === '') return text === label
+  if (flags.includes('%')) charge(text.length * label.length)
   const [wanted, found] = flags.includes('@') ? [text.toLowerCase(), label.toLowerCase()] : [text, label]
   const fits = (word: string, part: string): boolean => (flags.includes('*') ? word.startsWith(part) : word === part)
   if (!flags.includes('%')) return fits(found, wanted)
@@ -40,19 +34,20 @@ function matchesLabel({ text, flags }: LabelPattern, label: string): boolean {
 function matchesPattern(path: string, pattern: string): boolean {
   charge(path.length + pattern.length)
   const labels = labelsOf(path)
-  let reached = new Set([0])
+  /** Ascending. */
+  let reached = [0]
   for (const { alternatives, negated, least, most } of patternOf(pattern)) {
-    const next = new Set<number>()
+    const next: number[] = []
     for (const start of reached)
       for (let at = start; at - start <= most; at++) {
         charge(1)
-        if (at - start >= least) next.add(at)
+        if (at - start >= least && (next.length === 0 || at > next[next.length - 1])) next.push(at)
         if (at === labels.length) break
         if (alternatives.length > 0 && alternatives.some((one) => matchesLabel(one, labels[at])) === negated) break
       }
     reached = next
   }
-  return reached.has(labels.length)
+  return reached.at(-1) === labels.length
 }
 
 function matchesSearch(path: string, text: string): boolean {
@@ -105,9 +100,15 @@ function indexOf(path: string, part: string, offset: unknown): number {
 /** The longest path that is a proper ancestor of all. */
 function commonAncestor(paths: readonly string[]): string | null {
   if (paths.length === 0 || paths.includes('')) return null
-  const parents = paths.map((path) => labelsOf(path).slice(0, -1))
-  const differs = parents[0].findIndex((label, i) => parents.some((other) => other[i] !== label))
-  return parents[0].slice(0, differs < 0 ? undefined : differs).join('.')
+  const [first] = paths
+  let common = first.length
+  for (const path of paths) {
+    let at = 0
+    while (at < common && at < path.length && path.charCodeAt(at) === first.charCodeAt(at)) at++
+    common = at
+  }
+  // A proper ancestor ends at a separator that all paths have.
+  return first.slice(0, Math.max(first.lastIndexOf('.', common - 1), 0))
 }
 
 type Test = (path: string, other: Value) => boolean

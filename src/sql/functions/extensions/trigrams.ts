@@ -8,7 +8,9 @@
  *
  * Not here: what patterns ask of trigrams (trigram-patterns.ts), indexes (indexes/inverted/tokens.ts).
  */
+
 import { charge } from '../../../base/index.ts'
+import { lastParsed } from '../../regexp/parse-cache.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { textOid } from '../../types/oids.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
@@ -19,7 +21,6 @@ import type { FunctionCode, FunctionMaker } from '../function.ts'
 const signs = 0x808080
 
 export const wordsOf = /[\p{Alphabetic}\p{Nd}]+/gu
-const ascii = /^[\u0000-\u007f]*$/
 
 /** The first three bytes of the CRC count. */
 function hashed(letters: string): number {
@@ -29,46 +30,68 @@ function hashed(letters: string): number {
 
 /** Calls `take` with the trigrams of three neighbours each, in their order. */
 export function cutTrigrams(letters: string, take: (trigram: number) => void): void {
-  if (ascii.test(letters)) {
-    for (let i = 2; i < letters.length; i++)
-      take(((letters.charCodeAt(i - 2) << 16) | (letters.charCodeAt(i - 1) << 8) | letters.charCodeAt(i)) ^ signs)
-    return
+  for (let at = 0, first = -1, second = -1; at < letters.length; at++) {
+    const third = letters.codePointAt(at)!
+    if (third > 0xffff) at++
+    if (first >= 0) take(trigramOf(first, second, third))
+    first = second
+    second = third
   }
-  const points = [...letters]
-  for (let i = 2; i < points.length; i++) {
-    const three = points[i - 2] + points[i - 1] + points[i]
-    if (ascii.test(three)) cutTrigrams(three, take)
-    else take(hashed(three))
+}
+
+function trigramOf(a: number, b: number, c: number): number {
+  return (a | b | c) < 0x80 ? ((a << 16) | (b << 8) | c) ^ signs : hashed(String.fromCodePoint(a, b, c))
+}
+
+const wordLetter = /[\p{Alphabetic}\p{Nd}]/u
+
+/** Takes a code point in lower case. */
+function isWordLetter(code: number): boolean {
+  if (code > 0x7f) return wordLetter.test(String.fromCodePoint(code))
+  return (code >= 0x61 && code <= 0x7a) || (code >= 0x30 && code <= 0x39)
+}
+
+/** Returns the trigrams of a text's words in their order. `ends` gets the position of each word's last trigram. */
+function allTrigrams(text: string, ends?: Set<number>): number[] {
+  const lower = lowerCase(text)
+  const trigrams: number[] = []
+  for (let at = 0, first = 0x20, second = 0x20; at <= lower.length; at++) {
+    const code = at < lower.length ? lower.codePointAt(at)! : 0x20
+    if (code > 0xffff) at++
+    const third = isWordLetter(code) ? code : 0x20
+    if (third === 0x20 && second === 0x20) continue
+    trigrams.push(trigramOf(first, second, third))
+    if (third === 0x20) ends?.add(trigrams.length - 1)
+    first = third === 0x20 ? third : second
+    second = third
   }
+  return trigrams
 }
 
 /** The different trigrams of a text, in order. */
-export function trigramsOf(text: string): Int32Array {
-  const all: number[] = []
-  for (const [word] of lowerCase(text).matchAll(wordsOf)) cutTrigrams(`  ${word} `, (t) => all.push(t))
-  const sorted = Int32Array.from(all).sort()
+export function trigramsOf(text: string): number[] {
+  const all = allTrigrams(text)
+  if (all.length > sortSpace.length) return [...new Int32Array(new Set(all)).sort()]
+  for (let i = 0; i < all.length; i++) sortSpace[i] = all[i]
+  const sorted = sortSpace.subarray(0, all.length).sort()
   let count = 0
-  for (let i = 0; i < sorted.length; i++) if (i === 0 || sorted[i] !== sorted[i - 1]) sorted[count++] = sorted[i]
-  return sorted.subarray(0, count)
+  for (let i = 0; i < sorted.length; i++) if (i === 0 || sorted[i] !== sorted[i - 1]) all[count++] = sorted[i]
+  return count === all.length ? all : all.slice(0, count)
 }
 
-/** Trigrams in the order of the text, and where words begin and end among them. */
+/** Allocating a typed array takes longer than sorting a short one. */
+const sortSpace = new Int32Array(1024)
+
+/** Trigrams in the order of the text, and where words end among them. */
 interface Placed {
   readonly trigrams: readonly number[]
-  readonly begins: ReadonlySet<number>
   readonly ends: ReadonlySet<number>
 }
 
 function placed(text: string): Placed {
-  const trigrams: number[] = []
-  const begins = new Set<number>()
   const ends = new Set<number>()
-  for (const [word] of lowerCase(text).matchAll(wordsOf)) {
-    begins.add(trigrams.length)
-    cutTrigrams(`  ${word} `, (t) => trigrams.push(t))
-    ends.add(trigrams.length - 1)
-  }
-  return { trigrams, begins, ends }
+  const trigrams = allTrigrams(text, ends)
+  return { trigrams, ends }
 }
 
 /** Of single precision, as PostgreSQL reckons. */
@@ -76,7 +99,7 @@ function share(common: number, one: number, other: number): number {
   return Math.fround(common / (one + other - common))
 }
 
-function similarity(a: Int32Array, b: Int32Array): number {
+function similarity(a: readonly number[], b: readonly number[]): number {
   if (a.length === 0 || b.length === 0) return 0
   let common = 0
   let i = 0
@@ -91,8 +114,8 @@ function similarity(a: Int32Array, b: Int32Array): number {
 }
 
 /** For each trigram of a list, the index of its next occurrence, or the list's length. */
-function nextOccurrences(trigrams: readonly number[]): Int32Array {
-  const next = new Int32Array(trigrams.length)
+function nextOccurrences(trigrams: readonly number[]): number[] {
+  const next = trigrams.slice()
   const later = new Map<number, number>()
   for (let i = trigrams.length - 1; i >= 0; i--) {
     next[i] = later.get(trigrams[i]) ?? trigrams.length
@@ -105,7 +128,7 @@ function nextOccurrences(trigrams: readonly number[]): Int32Array {
  * The greatest similarity between the wanted trigrams and an extent of the text; if strict, an extent of whole words.
  * The search is greedy, which PostgreSQL's results require: no extent starts before the best one for the previous end.
  */
-function extentSimilarity(wanted: Int32Array, { trigrams, begins, ends }: Placed, strict: boolean): number {
+function extentSimilarity(wanted: readonly number[], { trigrams, ends }: Placed, strict: boolean): number {
   const wantedSet = new Set(wanted)
   const isWanted = trigrams.map((trigram) => wantedSet.has(trigram))
   const next = nextOccurrences(trigrams)
@@ -122,7 +145,7 @@ function extentSimilarity(wanted: Int32Array, { trigrams, begins, ends }: Placed
         if (isWanted[start]) common++
       }
       const score = share(common, wanted.length, distinct)
-      if (score < best || (strict && !begins.has(start))) continue
+      if (score < best || (strict && start > 0 && !ends.has(start - 1))) continue
       best = score
       floor = start
     }
@@ -131,35 +154,22 @@ function extentSimilarity(wanted: Int32Array, { trigrams, begins, ends }: Placed
   return greatest
 }
 
-/** Keeps what was made of the last text: one side is mostly the same in every row. */
-function remembering<T>(make: (text: string) => T): (text: string) => T {
-  let last: string | undefined
-  let made: T
-  return (text) => {
-    if (text !== last) {
-      made = make(text)
-      last = text
-    }
-    return made
-  }
-}
-
 export type Measure = 'similarity' | 'word' | 'strict'
 
 type Measuring = () => (a: string, b: string) => number
 
 const measures: Readonly<Record<Measure, Measuring>> = {
   similarity: () => {
-    const ofA = remembering(trigramsOf)
-    const ofB = remembering(trigramsOf)
+    const ofA = lastParsed(trigramsOf)
+    const ofB = lastParsed(trigramsOf)
     return (a, b) => similarity(ofA(a), ofB(b))
   },
   word: () => {
-    const wanted = remembering(trigramsOf)
+    const wanted = lastParsed(trigramsOf)
     return (a, b) => extentSimilarity(wanted(a), placed(b), false)
   },
   strict: () => {
-    const wanted = remembering(trigramsOf)
+    const wanted = lastParsed(trigramsOf)
     return (a, b) => extentSimilarity(wanted(a), placed(b), true)
   },
 }
@@ -211,6 +221,6 @@ function shown(trigram: number): string {
 }
 
 export const trigramCode: Record<string, FunctionCode> = {
-  show_trgm: (text: string) => arrayOf(textOid, [...trigramsOf(text)].map(shown)),
+  show_trgm: (text: string) => arrayOf(textOid, trigramsOf(text).map(shown)),
   show_limit: (context: TypeContext) => Math.fround(thresholdOf('similarity', context)),
 }

@@ -5,7 +5,9 @@
  * written decides the case of the result. Templates are remembered.
  * Not here: writing (to-char.ts), reading (to-timestamp.ts), templates of numbers (number-template.ts).
  */
-import { charge, TextCache } from '../../../base/index.ts'
+
+import { charge } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 
 export type DatePattern =
   | 'HH24'
@@ -146,17 +148,13 @@ function parse(template: string): TemplateNode[] {
   return nodes
 }
 
-const cache = new TextCache<readonly TemplateNode[]>(256, 65_536)
-
-export function dateTemplate(template: string): readonly TemplateNode[] {
-  let nodes = cache.get(template)
-  if (nodes === undefined) {
+export const dateTemplate = cachedParser(
+  (template): readonly TemplateNode[] => {
     charge(25 * template.length)
-    nodes = parse(template)
-    cache.set(template, nodes)
-  }
-  return nodes
-}
+    return parse(template)
+  },
+  (nodes) => 4 * nodes.length,
+)
 
 export const romanMonths = ['I', 'II', 'III', 'IV', 'V', 'VI', 'VII', 'VIII', 'IX', 'X', 'XI', 'XII']
 

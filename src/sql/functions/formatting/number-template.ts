@@ -3,7 +3,9 @@
  *
  * A template is tokenized, checked against a table of patterns that exclude each other, and summarized by counting.
  */
-import { charge, DbError, TextCache } from '../../../base/index.ts'
+
+import { charge, DbError } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 
 const marks = ['9', '0', '.', ',', 'L', 'MI', 'PL', 'SG', 'TH', 'th', 'RN', 'rn', 'literal'] as const
 /** A pattern that takes up room in the text. */
@@ -129,16 +131,12 @@ function summarize(tokens: readonly Token[]): NumberTemplate {
   }
 }
 
-const cache = new TextCache<NumberTemplate>(256, 65_536)
-
-export function numberTemplate(text: string): NumberTemplate {
-  let template = cache.get(text)
-  if (template === undefined) {
+export const numberTemplate = cachedParser(
+  (text): NumberTemplate => {
     charge(25 * text.length)
     const tokens = tokenize(text)
     validate(tokens)
-    template = summarize(tokens)
-    cache.set(text, template)
-  }
-  return template
-}
+    return summarize(tokens)
+  },
+  ({ places }) => 4 * places.length,
+)

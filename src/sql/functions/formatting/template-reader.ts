@@ -9,7 +9,7 @@ import { DbError } from '../../../base/index.ts'
 import { changingAbbreviation, monthNames, weekdayNames, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import type { Zone } from '../../types/datetime/time-zone.ts'
 import { type DatePattern, type PatternNode, romanMonths, type TemplateNode } from './datetime-template.ts'
-import { leadingBlanks, matchGap, segmentsOf } from './template-gaps.ts'
+import { matchGap, segmentsOf, skipBlanks } from './template-gaps.ts'
 
 export function invalidFormat(message: string, detail?: string, hint?: string): DbError {
   return new DbError('invalid_datetime_format', message, { detail, hint })
@@ -74,6 +74,22 @@ export type FieldName =
   | 'zoneMinute'
   | 'micros'
 
+const calendarFields: Partial<Record<DatePattern, FieldName>> = {
+  MM: 'month',
+  DDD: 'dayOfYear',
+  IDDD: 'isoDay',
+  DD: 'day',
+  D: 'weekday',
+  ID: 'weekday',
+  W: 'monthWeek',
+  WW: 'week',
+  IW: 'isoWeek',
+  CC: 'century',
+  J: 'julian',
+}
+
+const integer = /\s*[+-]?\d+/y
+
 export class TemplateReader {
   readonly #text: string
   readonly #nodes: readonly TemplateNode[]
@@ -81,7 +97,6 @@ export class TemplateReader {
   /** Whether the gap before the current field ended in a minus that the template has no literal for. */
   #spareMinus = false
   readonly fields = new Map<FieldName, number>()
-  readonly seen = new Set<DatePattern>()
   yearDigits = 4
   iso = false
   gregorian = false
@@ -99,18 +114,20 @@ export class TemplateReader {
   }
 
   read(): this {
+    const text = this.#text
     let exact = false
     for (const { gap, pattern, index } of segmentsOf(this.#nodes)) {
-      const matched = exact || index === 0 ? [] : matchGap(gap, this.rest)
-      this.#at += (exact ? gap.map((literal) => literal.text) : matched).join('').length
-      if (pattern === undefined || this.rest === '') break
+      let count = 0
+      if (exact) for (const literal of gap) this.#at += literal.text.length
+      else if (index > 0) ({ end: this.#at, count } = matchGap(gap, text, this.#at))
+      if (pattern === undefined || this.#at >= text.length) break
       if (pattern.pattern === 'FX') {
         exact = true
         continue
       }
-      const padding = exact ? '' : leadingBlanks(this.rest)
-      this.#at += padding.length
-      this.#spareMinus = padding === '' && matched.length > gap.length && matched.at(-1) === '-'
+      const gapEnd = this.#at
+      if (!exact) this.#at = skipBlanks(text, gapEnd)
+      this.#spareMinus = this.#at === gapEnd && count > gap.length && text[gapEnd - 1] === '-'
       this.#field(pattern, index)
       if (pattern.ordinal !== '') this.#at += 2
     }
@@ -199,27 +216,14 @@ export class TemplateReader {
       return
     }
     if (pattern === 'Y,YYY') return this.#commaYear(node)
-    if (/^I?Y+$|^I$/.test(pattern)) return this.#year(node, index)
-    const names: Partial<Record<DatePattern, FieldName>> = {
-      MM: 'month',
-      DDD: 'dayOfYear',
-      IDDD: 'isoDay',
-      DD: 'day',
-      D: 'weekday',
-      ID: 'weekday',
-      W: 'monthWeek',
-      WW: 'week',
-      IW: 'isoWeek',
-      CC: 'century',
-      J: 'julian',
-    }
+    if (pattern === 'I' || pattern.endsWith('Y')) return this.#year(node, index)
     const value = this.#number(node, index)
     if (pattern === 'IDDD' || pattern === 'ID' || pattern === 'IW') this.iso = true
     else if (pattern === 'MM' || pattern === 'DD' || pattern === 'DDD' || pattern === 'WW' || pattern === 'D')
       this.gregorian = true
     if (pattern === 'D') return this.#set('weekday', value - 1, node)
     if (pattern === 'ID') return this.#set('weekday', value % 7, node)
-    this.#set(names[pattern]!, value, node)
+    this.#set(calendarFields[pattern]!, value, node)
   }
 
   #year(node: PatternNode, index: number): void {
@@ -249,14 +253,13 @@ export class TemplateReader {
       throw invalidFormat(`conflicting values for "${node.written}" field in formatting string`, detail)
     }
     this.fields.set(name, value)
-    this.seen.add(node.pattern)
   }
 
   /** Whether the node after `index` does not begin with digits, so that a number may be as long as it is. */
   #open(index: number): boolean {
     const next = this.#nodes[index + 1]
     if (next === undefined) return true
-    if (next.kind === 'literal') return !/[0-9]/.test(next.text)
+    if (next.kind === 'literal') return !(next.text >= '0' && next.text <= '9')
     return next.pattern === 'TZH' || !digitPatterns.has(next.pattern)
   }
 
@@ -264,9 +267,9 @@ export class TemplateReader {
     const width = widths[node.pattern]!
     const start = this.#at
     const open = node.fill || this.#open(index) || node.ordinal !== ''
-    const source = open ? this.rest : this.rest.slice(0, width)
-    const match = /^\s*[+-]?\d+/.exec(source)
-    if (match === null) {
+    const source = this.#text.slice(start, open ? undefined : start + width)
+    integer.lastIndex = 0
+    if (!integer.test(source)) {
       const piece = this.rest.slice(0, width)
       const detail = piece.length < width && !open ? undefined : 'Value must be an integer.'
       if (piece.length < width && !open) {
@@ -278,15 +281,16 @@ export class TemplateReader {
       }
       throw invalidFormat(`invalid value "${piece}" for "${node.written}"`, detail)
     }
-    if (!open && match[0].length < width && source.length >= width) {
+    const length = integer.lastIndex
+    if (!open && length < width && source.length >= width) {
       throw invalidFormat(
         `invalid value "${source}" for "${node.written}"`,
-        `Field requires ${width} characters, but only ${match[0].length} could be parsed.`,
+        `Field requires ${width} characters, but only ${length} could be parsed.`,
         'If your source string is not fixed-width, try using the "FM" modifier.',
       )
     }
-    this.#at = start + match[0].length
-    const value = Number(match[0])
+    this.#at = start + length
+    const value = Number(source.slice(0, length))
     if (Math.abs(value) > 0x7fffffff) {
       throw new DbError('datetime_field_overflow', `value for "${node.written}" in source string is out of range`, {
         detail: 'Value must be in the range -2147483648 to 2147483647.',

@@ -8,9 +8,8 @@
 
 import { DbError } from '../../../base/index.ts'
 import { isTrueArray, type SqlArray } from '../../types/container/array.ts'
-import { type CompositeField, CompositeType, type SqlRecord } from '../../types/container/record.ts'
-import { isInfinite, type Micros } from '../../types/datetime/calendar.ts'
-import { formatDate, formatTimestamp, localTime } from '../../types/datetime/datetime-output.ts'
+import { CompositeType, type SqlRecord } from '../../types/container/record.ts'
+import { formatDate, formatTimestampTz } from '../../types/datetime/datetime-output.ts'
 import { zoneOf } from '../../types/datetime/time-zone.ts'
 import { parseJson } from '../../types/json/json-parser.ts'
 import { formatJsonb, type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
@@ -19,7 +18,7 @@ import { fromInteger, isFiniteNumeric, type Numeric, parseNumeric } from '../../
 import { geometryOid, hstoreOid } from '../../types/oids.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 import { DomainType } from '../../types/user-types.ts'
-import type { CallSite, FunctionCode, FunctionMaker } from '../function.ts'
+import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { geometryJson } from '../spatial/postgis.ts'
 import { hstoreJson, hstoreJsonb } from './hstore-json.ts'
 
@@ -37,19 +36,6 @@ const boolOid = 16
 const jsonOid = 114
 const jsonbOid = 3802
 
-/** 2024-02-29T12:34:56+00:00 */
-function isoTimestamp(value: Micros, context: TypeContext | undefined): string {
-  if (isInfinite(value)) return value > 0 ? 'infinity' : '-infinity'
-  if (context === undefined) return formatTimestamp(value).replace(' ', 'T')
-  const { local, offset } = localTime(value, zoneOf(context.timeZone))
-  const text = formatTimestamp(local).replace(' ', 'T')
-  const size = Math.abs(offset)
-  const two = (n: number) => String(n).padStart(2, '0')
-  const seconds = size % 60 === 0 ? '' : `:${two(size % 60)}`
-  const zone = `${offset < 0 ? '-' : '+'}${two(Math.floor(size / 3600))}:${two(Math.floor(size / 60) % 60)}${seconds}`
-  return text.endsWith(' BC') ? `${text.slice(0, -3)}${zone} BC` : text + zone
-}
-
 function ofString(show: (value: Value) => string): JsonForm {
   return { scalar: true, structured: false, text: (value) => quoteJson(show(value)), tree: (value) => show(value) }
 }
@@ -60,12 +46,23 @@ function ofNumber(toNumeric: (value: Value) => Numeric, show: (value: Value) => 
     structured: false,
     text(value) {
       const text = show(value)
-      return /[a-z]{3}/i.test(text) ? quoteJson(text) : text
+      // NaN and the infinities end in a letter.
+      return text.charCodeAt(text.length - 1) > 0x39 ? quoteJson(text) : text
     },
     tree(value) {
       const numeric = toNumeric(value)
       return isFiniteNumeric(numeric) ? numeric : show(value)
     },
+  }
+}
+
+/** Returns a function that makes the form of each type once. */
+function formsOf(context: TypeContext): (oid: number) => JsonForm {
+  const forms = new Map<number, JsonForm>()
+  return (oid) => {
+    let form = forms.get(oid)
+    if (form === undefined) forms.set(oid, (form = jsonForm(oid, context)))
+    return form
   }
 }
 
@@ -95,9 +92,9 @@ export function jsonForm(oid: number, context: TypeContext): JsonForm {
     case 1082:
       return ofString(formatDate)
     case 1114:
-      return ofString((value) => isoTimestamp(value, undefined))
+      return ofString((value) => formatTimestampTz(value, undefined, true))
     case 1184:
-      return ofString((value) => isoTimestamp(value, context))
+      return ofString((value) => formatTimestampTz(value, zoneOf(context.timeZone), true))
     case jsonOid:
       return { scalar: false, structured: false, text: (value) => value, tree: parseJson }
     case jsonbOid:
@@ -123,16 +120,18 @@ function compoundForm(type: Type, context: TypeContext): JsonForm {
 }
 
 function arrayForm(context: TypeContext): JsonForm {
+  const formOf = formsOf(context)
   return {
     scalar: false,
     structured: true,
-    text: (value: SqlArray) => arrayText(value, jsonForm(value.elementOid, context), ','),
-    tree: (value: SqlArray) => arrayTree(value, jsonForm(value.elementOid, context)),
+    text: (value: SqlArray) => arrayText(value, formOf(value.elementOid), ','),
+    tree: (value: SqlArray) => arrayTree(value, formOf(value.elementOid)),
   }
 }
 
 /** Folds an array's items into one value, from the innermost dimension outwards. */
 function foldArray<T>(array: SqlArray, leaf: (item: Value) => T, join: (parts: T[], depth: number) => T): T {
+  if (array.dimensions.length <= 1) return join(array.items.map(leaf), 0)
   let at = 0
   const level = (depth: number): T => {
     const parts: T[] = []
@@ -153,23 +152,18 @@ function arrayTree(array: SqlArray, element: JsonForm): Jsonb {
   return foldArray(array, leaf, (parts) => parts)
 }
 
+const numberedNames = (length: number): string[] => Array.from({ length }, (_, i) => `f${i + 1}`)
+const anonymousNames = Array.from({ length: 16 }, (_, length) => numberedNames(length))
+
 /** Column names: the value's own, those of the composite type, or f1, f2, … */
 export function columnsOf(row: SqlRecord, type: Type): readonly string[] {
   if (row.names !== undefined) return row.names
-  if (type instanceof CompositeType) return type.fields.map((field: CompositeField) => field.name)
-  return row.values.map((_, i) => `f${i + 1}`)
+  if (type instanceof CompositeType) return type.row(row.values).names!
+  return anonymousNames[row.values.length] ?? numberedNames(row.values.length)
 }
 
 function rowForm(type: Type, context: TypeContext): JsonForm {
-  const forms = new Map<number, JsonForm>()
-  const formOf = (oid: number) => {
-    let form = forms.get(oid)
-    if (form === undefined) {
-      form = jsonForm(oid, context)
-      forms.set(oid, form)
-    }
-    return form
-  }
+  const formOf = formsOf(context)
   return {
     scalar: false,
     structured: true,
@@ -205,85 +199,64 @@ export function keyText(value: Value, form: JsonForm): string {
   return typeof tree === 'string' ? tree : form.text(value)
 }
 
-interface Argument {
-  readonly value: Value
-  readonly form: JsonForm
-}
+/** Takes as many values as there are forms. */
+type Builder = (values: readonly Value[], forms: readonly JsonForm[]) => Value
 
-/** The arguments of a VARIADIC "any" call; undefined when the array given with VARIADIC is NULL. */
-function argumentsOf(site: CallSite, context: TypeContext): (args: Value[]) => Argument[] | undefined {
-  if (site.variadicArray === true) {
-    return (args) => {
-      const array = args[0] as SqlArray | null
-      if (array === null) return undefined
-      const form = jsonForm(array.elementOid, context)
-      return array.items.map((value) => ({ value, form }))
-    }
+/** Passes the arguments of a VARIADIC "any" call, or the items of an array given with VARIADIC. */
+function building(build: Builder): FunctionMaker {
+  return (site, context) => {
+    if (site.variadicArray === true)
+      return (array: SqlArray | null) => {
+        if (array === null) return null
+        const form = jsonForm(array.elementOid, context)
+        return build(
+          array.items,
+          array.items.map(() => form),
+        )
+      }
+    const forms = site.argTypes.map((oid) => jsonForm(oid, context))
+    return (...args) => build(args, forms)
   }
-  const forms = site.argTypes.map((oid) => jsonForm(oid, context))
-  return (args) => forms.map((form, i) => ({ value: args[i], form }))
 }
 
-function checkEven(list: readonly Argument[], name: string): void {
-  if (list.length % 2 === 0) return
+function checkEven(count: number, name: string): void {
+  if (count % 2 === 0) return
   throw new DbError('invalid_parameter_value', 'argument list must have even number of elements', {
     hint: `The arguments of ${name} must consist of alternating keys and values.`,
   })
 }
 
-const buildObject: FunctionMaker = (site, context) => {
-  const list = argumentsOf(site, context)
-  return (...args) => {
-    const items = list(args)
-    if (items === undefined) return null
-    checkEven(items, 'json_build_object()')
-    const parts: string[] = []
-    for (let i = 0; i < items.length; i += 2) {
-      const key = items[i]
-      if (key.value === null) {
-        throw new DbError('invalid_parameter_value', `argument ${i + 1} cannot be null`, {
-          hint: 'Object keys should be text.',
-        })
-      }
-      const { value, form } = items[i + 1]
-      parts.push(`${quoteJson(keyText(key.value, key.form))} : ${value === null ? 'null' : form.text(value)}`)
+const textOf = (value: Value, form: JsonForm): string => (value === null ? 'null' : form.text(value))
+const treeOf = (value: Value, form: JsonForm): Jsonb => (value === null ? jsonNull : form.tree(value))
+
+const buildObject = building((values, forms) => {
+  checkEven(forms.length, 'json_build_object()')
+  let text = '{'
+  for (let i = 0; i < forms.length; i += 2) {
+    if (values[i] === null) {
+      throw new DbError('invalid_parameter_value', `argument ${i + 1} cannot be null`, {
+        hint: 'Object keys should be text.',
+      })
     }
-    return `{${parts.join(', ')}}`
+    text += `${i > 0 ? ', ' : ''}${quoteJson(keyText(values[i], forms[i]))} : ${textOf(values[i + 1], forms[i + 1])}`
   }
-}
+  return `${text}}`
+})
 
-const buildObjectTree: FunctionMaker = (site, context) => {
-  const list = argumentsOf(site, context)
-  return (...args) => {
-    const items = list(args)
-    if (items === undefined) return null
-    checkEven(items, 'jsonb_build_object()')
-    const keys: string[] = []
-    const values: Jsonb[] = []
-    for (let i = 0; i < items.length; i += 2) {
-      const key = items[i]
-      if (key.value === null) throw new DbError('invalid_parameter_value', `argument ${i + 1}: key must not be null`)
-      keys.push(keyText(key.value, key.form))
-      const { value, form } = items[i + 1]
-      values.push(value === null ? jsonNull : form.tree(value))
-    }
-    return objectOf(keys, values)
+const buildObjectTree = building((values, forms) => {
+  checkEven(forms.length, 'jsonb_build_object()')
+  const keys: string[] = []
+  const members: Jsonb[] = []
+  for (let i = 0; i < forms.length; i += 2) {
+    if (values[i] === null) throw new DbError('invalid_parameter_value', `argument ${i + 1}: key must not be null`)
+    keys.push(keyText(values[i], forms[i]))
+    members.push(treeOf(values[i + 1], forms[i + 1]))
   }
-}
+  return objectOf(keys, members)
+})
 
-const buildArray: FunctionMaker = (site, context) => {
-  const list = argumentsOf(site, context)
-  return (...args) => {
-    const items = list(args)
-    if (items === undefined) return null
-    return `[${items.map(({ value, form }) => (value === null ? 'null' : form.text(value))).join(', ')}]`
-  }
-}
-
-const buildArrayTree: FunctionMaker = (site, context) => {
-  const list = argumentsOf(site, context)
-  return (...args) => list(args)?.map(({ value, form }) => (value === null ? jsonNull : form.tree(value))) ?? null
-}
+const buildArray = building((values, forms) => `[${forms.map((form, i) => textOf(values[i], form)).join(', ')}]`)
+const buildArrayTree = building((values, forms) => forms.map((form, i) => treeOf(values[i], form)))
 
 export const jsonOutputMakers: Record<string, FunctionMaker> = {
   to_json: (site, context) => jsonForm(site.argTypes[0], context).text,
@@ -294,8 +267,8 @@ export const jsonOutputMakers: Record<string, FunctionMaker> = {
   row_to_json: (site, context) => jsonForm(site.argTypes[0], context).text,
   row_to_json_pretty: (site, context) => {
     const type = context.types.type(site.argTypes[0])
-    return (row: SqlRecord, pretty: boolean) =>
-      rowText(row, columnsOf(row, type), (oid) => jsonForm(oid, context), pretty ? ',\n ' : ',')
+    const formOf = formsOf(context)
+    return (row: SqlRecord, pretty: boolean) => rowText(row, columnsOf(row, type), formOf, pretty ? ',\n ' : ',')
   },
   json_build_object: buildObject,
   json_build_array: buildArray,

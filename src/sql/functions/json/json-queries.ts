@@ -93,23 +93,26 @@ export class JsonQuery implements PathVariables {
     return this.#variables[this.#passing.indexOf(name)]
   }
 
-  /** @param onlyFirst stops a lax path at its first item */
-  #find(position: number, document: Jsonb, onlyFirst = false): Item[] {
+  #run(position: number, document: Jsonb): PathRun {
+    return new PathRun(this.#values[position], document, this, this.#context, true, true)
+  }
+
+  #find(position: number, document: Jsonb): Item[] {
     const path: JsonPath = this.#values[position]
-    const items: Item[] = []
-    for (const item of new PathRun(path, document, this, this.#context, true, true).items(path.path, document)) {
-      reserve(16)
-      items.push(item)
-      if (onlyFirst && !path.strict) break
-    }
+    const items = this.#run(position, document).collect(path.path, document, [])
+    reserve(16 * items.length)
     return items
   }
 
   lookUp(lookup: JsonLookup, document: Jsonb | null): Value {
     try {
       if (document === null || this.#values[lookup.path] === null) return this.#converted(lookup, undefined)
-      const items = this.#find(lookup.path, document, lookup.is === 'exists')
-      if (lookup.is === 'exists') return this.#converted(lookup, items.length > 0)
+      if (lookup.is === 'exists')
+        return this.#converted(
+          lookup,
+          this.#run(lookup.path, document).exists(this.#values[lookup.path].path, document),
+        )
+      const items = this.#find(lookup.path, document)
       if (items.length > 0) return lookup.is === 'value' ? this.#scalar(lookup, items) : this.#document(lookup, items)
     } catch (error) {
       if (lookup.onError === 'error' || !isHandled(error)) throw error

@@ -20,14 +20,20 @@ export interface JsonNode {
   readonly items: readonly JsonNode[]
 }
 
-const scalarEnd = /[\s,\]}]|$/g
-const stringMark = /["\\]/g
 const nodeBytes = 96
 const none: readonly never[] = []
 
 /** Raises untranslatable_character for a NUL, which json may hold and no text: keys of indexes end with it. */
 function stringOf(source: string): string {
-  return parseJson(source) as string
+  return source.includes('\\') ? (parseJson(source) as string) : source.slice(1, -1)
+}
+
+const endsScalar = (c: number): boolean => c <= 0x20 || c === 0x2c || c === 0x5d || c === 0x7d
+
+/** The kind of the value that begins with a character. */
+export function kindByFirst(c: string): JsonNodeKind {
+  if (c === '{' || c === '[') return c === '{' ? 'object' : 'array'
+  return c === '"' ? 'string' : c === 't' || c === 'f' ? 'boolean' : c === 'n' ? 'null' : 'number'
 }
 
 class NodeReader {
@@ -50,28 +56,21 @@ class NodeReader {
       case '"':
         this.#string()
         return { kind: 'string', start, end: this.#at, keys: none, items: none }
-      default: {
-        scalarEnd.lastIndex = start
-        this.#at = scalarEnd.exec(this.#text)!.index
-        const c = this.#text[start]
-        const kind = c === 't' || c === 'f' ? 'boolean' : c === 'n' ? 'null' : 'number'
-        return { kind, start, end: this.#at, keys: none, items: none }
-      }
+      default:
+        while (this.#at < this.#text.length && !endsScalar(this.#text.charCodeAt(this.#at))) this.#at++
+        return { kind: kindByFirst(this.#text[start]), start, end: this.#at, keys: none, items: none }
     }
   }
 
   #blanks(): void {
-    while (' \t\n\r'.includes(this.#text[this.#at] ?? '-')) this.#at++
+    while (this.#text.charCodeAt(this.#at) <= 0x20) this.#at++
   }
 
-  #string(): string {
+  #string(): void {
     const text = this.#text
-    const start = this.#at
-    // One pattern for all of it would take room on the stack for each character.
-    stringMark.lastIndex = start + 1
-    while (stringMark.test(text) && text[stringMark.lastIndex - 1] !== '"') stringMark.lastIndex++
-    this.#at = stringMark.lastIndex
-    return text.slice(start, this.#at)
+    let at = this.#at + 1
+    while (at < text.length && text.charCodeAt(at) !== 0x22) at += text.charCodeAt(at) === 0x5c ? 2 : 1
+    this.#at = at + 1
   }
 
   #object(start: number): JsonNode {
@@ -80,7 +79,9 @@ class NodeReader {
     this.#at++
     this.#blanks()
     while (this.#text[this.#at] !== '}') {
-      keys.push(stringOf(this.#string()))
+      const from = this.#at
+      this.#string()
+      keys.push(stringOf(this.#text.slice(from, this.#at)))
       this.#blanks()
       this.#at++
       items.push(this.read())

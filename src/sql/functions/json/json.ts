@@ -21,7 +21,7 @@ import { StoredObject } from '../../types/json/stored-jsonb.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import { castCode } from '../casts.ts'
 import type { FunctionCode } from '../function.ts'
-import { elementOf, type JsonNode, memberOf, readJsonText, sourceOf, textOf } from './json-text.ts'
+import { elementOf, type JsonNode, kindByFirst, memberOf, readJsonText, sourceOf, textOf } from './json-text.ts'
 
 export function notScalar(message: string): DbError {
   return new DbError('invalid_parameter_value', message)
@@ -88,7 +88,7 @@ const jsonReads: Record<string, FunctionCode> = {
   json_array_element_text: (a: string, index: number) => asText(a, element(a, index)),
   json_extract_path: (a: string, path: SqlArray) => asJson(a, nodeAtPath(a, path)),
   json_extract_path_text: (a: string, path: SqlArray) => asText(a, nodeAtPath(a, path)),
-  json_typeof: (a: string) => readJsonText(a).kind,
+  json_typeof: (a: string) => kindByFirst(a.trimStart()[0]),
   json_array_length(a: string) {
     const node = readJsonText(a)
     return arrayLength(node.kind, node.items.length)

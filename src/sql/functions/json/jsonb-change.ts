@@ -13,7 +13,7 @@ import { indexOfText, notScalar } from './json.ts'
 
 function concatenate(a: Jsonb, b: Jsonb): Jsonb {
   if (a instanceof JsonObject && b instanceof JsonObject) {
-    return objectOf([...a.keys, ...b.keys], [...a.values, ...b.values])
+    return objectOf(a.keys.concat(b.keys), a.values.concat(b.values))
   }
   const list = (value: Jsonb) => (Array.isArray(value) ? value : [value])
   return [...list(a), ...list(b)]

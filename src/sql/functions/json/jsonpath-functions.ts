@@ -6,16 +6,17 @@
 
 import { DbError, reserve } from '../../../base/index.ts'
 import { type Jsonb, JsonNull, JsonObject, objectOf } from '../../types/json/jsonb.ts'
-import type { JsonPath } from '../../types/json/jsonpath.ts'
+import type { JsonPath, Path } from '../../types/json/jsonpath.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { FunctionMaker } from '../function.ts'
 import { type Item, isSuppressed, PathRun, pathError } from './jsonpath.ts'
 import { DateTimeItem } from './jsonpath-datetime.ts'
 
-/** One call: what the path finds, lazily, and how errors of the data count. */
+/** One call: the path, its document, and how errors of the data count. */
 interface Search {
-  readonly items: Generator<Item>
-  readonly strict: boolean
+  readonly run: PathRun
+  readonly path: Path
+  readonly root: Jsonb
   /** Errors of the data give no answer instead of being raised. */
   readonly silent: boolean
 }
@@ -28,8 +29,8 @@ function making(zoned: boolean, operator: boolean, answer: (search: Search) => u
     const given = site.argTypes.length
     return (root: Jsonb, path: JsonPath, variables: any, silent: any) => {
       const own = operator ? undefined : given > 2 ? checkVariables(variables) : noVariables
-      const items = new PathRun(path, root, own, context, zoned).items(path.path, root)
-      return answer({ items, strict: path.strict, silent: operator || (given > 3 && silent === true) })
+      const run = new PathRun(path, root, own, context, zoned)
+      return answer({ run, path: path.path, root, silent: operator || (given > 3 && silent === true) })
     }
   }
 }
@@ -56,24 +57,14 @@ export function asJsonb(item: Item): Jsonb {
   return item instanceof DateTimeItem ? item.text : item
 }
 
-function exists({ items, strict, silent }: Search): boolean | null {
-  return quietly<boolean | null>(silent, null, () => {
-    let found = false
-    for (const _ of items) {
-      found = true
-      if (!strict) break
-    }
-    return found
-  })
+function exists({ run, path, root, silent }: Search): boolean | null {
+  return quietly<boolean | null>(silent, null, () => run.exists(path, root))
 }
 
 /** All results. A suppressed error ends the search and keeps the results found before it. */
-function results({ items, silent }: Search): Item[] {
+function results({ run, path, root, silent }: Search): Item[] {
   const found: Item[] = []
-  quietly(silent, undefined, () => {
-    for (const item of items) found.push(item)
-  })
-  return found
+  return quietly(silent, found, () => run.collect(path, root, found))
 }
 
 function match(search: Search): boolean | null {

@@ -1,7 +1,7 @@
 /**
  * Runs SQL/JSON paths over jsonb.
  *
- * A path is a pipeline of generators, so that a search for one item does no more than it must. In lax mode accessors
+ * The search is depth-first and can stop at the first item. In lax mode accessors
  * open arrays where an object or scalar is wanted, wrap scalars where an array is, and swallow structural errors.
  * Predicates know three values; null is "unknown".
  * Not here: syntax (types/json/jsonpath-parser.ts), SQL's functions (jsonpath-functions.ts).
@@ -45,8 +45,11 @@ export function pathError(code: ErrorCode, message: string): DbError {
   return new DbError(code, message)
 }
 
-/** A step through the generators takes as long as so many comparisons. */
+/** The effort of a step, in comparisons. It also bounds the number of items. */
 const stepCost = 10
+
+/** Collects the items of a path. Undefined stops the search at the first item, which methods then report by returning true. */
+type Found = Item[] | undefined
 
 export class PathRun {
   readonly #strict: boolean
@@ -82,88 +85,83 @@ export class PathRun {
     this.#zoned = zoned
   }
 
-  *items(path: Path, current: Item): Generator<Item> {
-    yield* this.#from(path, 0, current)
+  /** Appends the items of a path to `found`, which keeps them after an error. */
+  collect(path: Path, current: Item, found: Item[]): Item[] {
+    this.#from(path, current, found)
+    return found
   }
 
-  /** Items of a path, from its head on. */
-  *#from(path: Path, step: number, current: Item): Generator<Item> {
-    for (const item of this.#head(path.head, current)) yield* this.#steps(path.steps, step, item)
+  /** A strict path runs to its end, to report any error. */
+  exists(path: Path, current: Item): boolean {
+    return this.#strict ? this.collect(path, current, []).length > 0 : this.#from(path, current, undefined)
   }
 
-  *#steps(steps: readonly PathStep[], at: number, item: Item): Generator<Item> {
+  #from({ head, steps }: Path, current: Item, found: Found): boolean {
+    if (head.kind !== 'sign') return this.#steps(steps, 0, this.#head(head, current), found)
+    for (const item of this.#opened(head.argument, current)) {
+      if (!(item instanceof Numeric)) {
+        // PostgreSQL skips other items when it only tests for existence.
+        if (found === undefined && steps.length === 0) continue
+        const message = `operand of unary jsonpath operator ${head.operator} is not a numeric value`
+        throw pathError('sql_json_number_not_found', message)
+      }
+      if (this.#steps(steps, 0, head.operator === '-' ? negate(item) : item, found)) return true
+    }
+    return false
+  }
+
+  /** Applies the steps from `at` on. @param open whether an array stands for its elements where no array is wanted */
+  #steps(steps: readonly PathStep[], at: number, item: Item, found: Found, open = !this.#strict): boolean {
     this.#effort.spend(stepCost)
     if (at === steps.length) {
-      yield item
-      return
+      found?.push(item)
+      return found === undefined
     }
-    for (const next of this.#step(steps[at], item, !this.#strict)) {
-      const rest = this.#steps(steps, at + 1, next)
-      yield* steps[at].kind === 'descendants' && this.#exacting ? this.#forgiving(rest) : rest
+    const step = steps[at]
+    if (open && Array.isArray(item) && opensArrays(step)) {
+      for (const element of item) if (this.#steps(steps, at, element, found, false)) return true
+      return false
+    }
+    if (step.kind === 'elements') return this.#elements(steps, at, item, found)
+    const list = this.#several(step, item)
+    if (list === undefined) {
+      const next = this.#single(step, item)
+      return next !== undefined && this.#steps(steps, at + 1, next, found)
+    }
+    const exacting = this.#exacting
+    // After .** items have all shapes. Those that a step does not fit are left out, also in strict mode.
+    if (step.kind === 'descendants') this.#exacting = false
+    try {
+      for (const next of list) if (this.#steps(steps, at + 1, next, found)) return true
+      return false
+    } finally {
+      this.#exacting = exacting
     }
   }
 
-  /** Behind .** items are of all shapes: those that a step does not fit are left out, also in strict mode. */
-  *#forgiving(items: Generator<Item>): Generator<Item> {
-    for (;;) {
-      let next: IteratorResult<Item>
-      this.#exacting = false
-      try {
-        next = items.next()
-      } finally {
-        this.#exacting = true
-      }
-      if (next.done) return
-      yield next.value
-    }
-  }
-
-  *#head(head: PathHead, current: Item): Generator<Item> {
+  #head(head: PathHead, current: Item): Item {
     switch (head.kind) {
       case 'root':
-        yield this.#root
-        return
+        return this.#root
       case 'current':
-        yield current
-        return
+        return current
       case 'null':
-        yield jsonNull
-        return
+        return jsonNull
       case 'true':
       case 'false':
-        yield head.kind === 'true'
-        return
+        return head.kind === 'true'
       case 'string':
-        yield head.text
-        return
+        return head.text
       case 'number':
-        yield head.value
-        return
+        return head.value
       case 'last':
-        yield fromInteger(this.#length - 1)
-        return
+        return fromInteger(this.#length - 1)
       case 'variable':
-        yield this.#variable(head.name)
-        return
+        return this.#variable(head.name)
       case 'arithmetic':
-        yield this.#arithmetic(head.operator, head.left, head.right, current)
-        return
-      case 'sign':
-        // An error in the operand precedes all results.
-        for (const item of [...this.#opened(head.argument, current)]) {
-          if (!(item instanceof Numeric)) {
-            throw pathError(
-              'sql_json_number_not_found',
-              `operand of unary jsonpath operator ${head.operator} is not a numeric value`,
-            )
-          }
-          yield head.operator === '-' ? negate(item) : item
-        }
-        return
-      default: {
-        const truth = this.#truth(head, current)
-        yield truth === null ? jsonNull : truth
-      }
+        return this.#arithmetic(head.operator, head.left, head.right, current)
+      default:
+        return this.#truth(head, current) ?? jsonNull
     }
   }
 
@@ -175,11 +173,19 @@ export class PathRun {
   }
 
   /** Items of an operand; in lax mode arrays are opened. */
-  *#opened(path: Path, current: Item): Generator<Item> {
-    for (const item of this.#from(path, 0, current)) {
-      if (!this.#strict && Array.isArray(item)) yield* item
-      else yield item
+  #opened(path: Path, current: Item): Item[] {
+    const items = this.collect(path, current, [])
+    if (this.#strict || !items.some(Array.isArray)) return items
+    const opened: Item[] = []
+    for (const item of items) {
+      if (!Array.isArray(item)) opened.push(item)
+      else {
+        this.#effort.spend(item.length)
+        this.#effort.requireFit(16 * (opened.length + item.length))
+        for (const element of item) opened.push(element)
+      }
     }
+    return opened
   }
 
   #arithmetic(operator: string, left: Path, right: Path, current: Item): Numeric {
@@ -200,7 +206,7 @@ export class PathRun {
   }
 
   #operand(path: Path, current: Item, side: string, operator: string): Numeric {
-    const found = [...this.#opened(path, current)]
+    const found = this.#opened(path, current)
     if (found.length !== 1 || !(found[0] instanceof Numeric)) {
       const message = `${side} operand of jsonpath operator ${operator} is not a single numeric value`
       throw pathError('singleton_sql_json_item_required', message)
@@ -208,95 +214,73 @@ export class PathRun {
     return found[0]
   }
 
-  /** One step from one item; `open`: an array where no array is wanted stands for its elements. */
-  *#step(step: PathStep, item: Item, open: boolean): Generator<Item> {
+  /** Raises the error of an item that a step does not fit, or lets the step skip it. */
+  #misfit(code: ErrorCode, message: string): undefined {
+    if (this.#exacting) throw pathError(code, message)
+    return undefined
+  }
+
+  /** Returns the items of a step that may give several. Undefined leaves the item to `#single`. */
+  #several(step: PathStep, item: Item): Iterable<Item> | undefined {
+    if (step.kind === 'anyKey') return item instanceof JsonObject ? item.values : undefined
+    if (step.kind === 'anyElement') return Array.isArray(item) ? item : undefined
+    if (step.kind === 'descendants') return this.#descendants(step.from, step.to, item)
+    return step.kind === 'method' && step.name === 'keyvalue' ? this.#keyValue(item) : undefined
+  }
+
+  #single(step: PathStep, item: Item): Item | undefined {
     switch (step.kind) {
       case 'key':
-        yield* this.#key(step.name, item, open)
-        return
+        if (!(item instanceof JsonObject))
+          return this.#misfit('sql_json_member_not_found', 'jsonpath member accessor can only be applied to an object')
+        return (
+          item.get(step.name) ??
+          this.#misfit('sql_json_member_not_found', `JSON object does not contain key "${step.name}"`)
+        )
       case 'anyKey':
-        yield* this.#anyKey(item, open)
-        return
+        return this.#misfit(
+          'sql_json_object_not_found',
+          'jsonpath wildcard member accessor can only be applied to an object',
+        )
       case 'anyElement':
-        if (Array.isArray(item)) yield* item
-        else if (!this.#strict) yield item
-        else if (this.#exacting)
-          throw pathError(
-            'sql_json_array_not_found',
-            'jsonpath wildcard array accessor can only be applied to an array',
-          )
-        return
-      case 'elements':
-        yield* this.#elements(step, item)
-        return
-      case 'descendants':
-        yield* this.#descendants(step.from, step.to, item)
-        return
+        if (!this.#strict) return item
+        return this.#misfit(
+          'sql_json_array_not_found',
+          'jsonpath wildcard array accessor can only be applied to an array',
+        )
       case 'filter':
-        if (open && Array.isArray(item)) {
-          for (const element of item) if (this.#test(step.condition, element) === true) yield element
-        } else if (this.#test(step.condition, item) === true) {
-          yield item
-        }
-        return
+        return this.#test(step.condition, item) === true ? item : undefined
       case 'conversion':
-        yield* this.#each(item, open, (one) => convertItem(one, step.name, step.modifiers, this.#zoned, this.#context))
-        return
+        return convertItem(item, step.name, step.modifiers, this.#zoned, this.#context)
       case 'datetime':
-        yield* this.#each(item, open, (one) => this.#datetime(step.template, one))
-        return
+        return this.#datetime(step.template, item)
       default:
-        yield* this.#method(step.name, item, open)
+        return step.kind === 'method' ? this.#method(step.name, item) : undefined
     }
   }
 
-  *#each(item: Item, open: boolean, apply: (item: Item) => Item): Generator<Item> {
-    if (open && Array.isArray(item)) for (const element of item) yield apply(element)
-    else yield apply(item)
-  }
-
-  *#key(name: string, item: Item, open: boolean): Generator<Item> {
-    if (item instanceof JsonObject) {
-      const value = item.get(name)
-      if (value !== undefined) yield value
-      else if (this.#exacting)
-        throw pathError('sql_json_member_not_found', `JSON object does not contain key "${name}"`)
-    } else if (open && Array.isArray(item)) {
-      for (const element of item) yield* this.#key(name, element, false)
-    } else if (this.#exacting) {
-      throw pathError('sql_json_member_not_found', 'jsonpath member accessor can only be applied to an object')
-    }
-  }
-
-  *#anyKey(item: Item, open: boolean): Generator<Item> {
-    if (item instanceof JsonObject) yield* item.values
-    else if (open && Array.isArray(item)) for (const element of item) yield* this.#anyKey(element, false)
-    else if (this.#exacting) {
-      throw pathError('sql_json_object_not_found', 'jsonpath wildcard member accessor can only be applied to an object')
-    }
-  }
-
-  *#elements(step: PathStep & { kind: 'elements' }, item: Item): Generator<Item> {
-    if (!Array.isArray(item) && this.#strict) {
-      if (!this.#exacting) return
-      throw pathError('sql_json_array_not_found', 'jsonpath array accessor can only be applied to an array')
-    }
+  #elements(steps: readonly PathStep[], at: number, item: Item, found: Found): boolean {
+    if (!Array.isArray(item) && this.#strict)
+      return (
+        this.#misfit('sql_json_array_not_found', 'jsonpath array accessor can only be applied to an array') ?? false
+      )
     const list = Array.isArray(item) ? item : [item as Jsonb]
     const outer = this.#length
-    for (const { from, to } of step.ranges) {
+    for (const { from, to } of (steps[at] as PathStep & { kind: 'elements' }).ranges) {
       this.#length = list.length
       const first = this.#index(from, item)
       const last = to === undefined ? first : this.#index(to, item)
       this.#length = outer
-      if (this.#exacting && (first < 0 || first > last || last >= list.length)) {
-        throw pathError('invalid_sql_json_subscript', 'jsonpath array subscript is out of bounds')
-      }
-      for (let i = Math.max(first, 0); i <= last && i < list.length; i++) yield list[i]
+      if (first < 0 || first > last || last >= list.length)
+        this.#misfit('invalid_sql_json_subscript', 'jsonpath array subscript is out of bounds')
+      for (let i = Math.max(first, 0); i <= last && i < list.length; i++)
+        if (this.#steps(steps, at + 1, list[i], found)) return true
     }
+    return false
   }
 
   #index(path: Path, current: Item): number {
-    const found = [...this.#from(path, 0, current)]
+    const found = this.collect(path, current, [])
     if (found.length !== 1 || !(found[0] instanceof Numeric)) {
       throw pathError('invalid_sql_json_subscript', 'jsonpath array subscript is not a single numeric value')
     }
@@ -321,33 +305,21 @@ export class PathRun {
     }
   }
 
-  *#method(name: PathMethod, item: Item, open: boolean): Generator<Item> {
+  #method(name: PathMethod, item: Item): Item | undefined {
     switch (name) {
       case 'type':
-        yield item instanceof DateTimeItem ? item.typeName : kindOf(item)
-        return
+        return item instanceof DateTimeItem ? item.typeName : kindOf(item)
       case 'size':
-        if (Array.isArray(item)) yield fromInteger(item.length)
-        else if (!this.#strict) yield fromInteger(1)
-        else if (this.#exacting)
-          throw pathError('sql_json_array_not_found', 'jsonpath item method .size() can only be applied to an array')
-        return
-      case 'keyvalue':
-        yield* this.#keyValue(item, open)
-        return
+        if (Array.isArray(item) || !this.#strict) return fromInteger(Array.isArray(item) ? item.length : 1)
+        return this.#misfit('sql_json_array_not_found', 'jsonpath item method .size() can only be applied to an array')
       case 'double':
-        yield* this.#each(item, open, toDouble)
-        return
+        return toDouble(item)
       default:
-        yield* this.#each(item, open, (one) => numberMethod(name, one))
+        return numberMethod(name, item)
     }
   }
 
-  *#keyValue(item: Item, open: boolean): Generator<Item> {
-    if (open && Array.isArray(item)) {
-      for (const element of item) yield* this.#keyValue(element, false)
-      return
-    }
+  *#keyValue(item: Item): Generator<Item> {
     if (!(item instanceof JsonObject)) {
       throw pathError('sql_json_object_not_found', 'jsonpath item method .keyvalue() can only be applied to an object')
     }
@@ -409,12 +381,7 @@ export class PathRun {
 
   #exists(path: Path, current: Item): Truth {
     try {
-      let found = false
-      for (const _ of this.#from(path, 0, current)) {
-        found = true
-        if (!this.#strict) return true
-      }
-      return found
+      return this.exists(path, current)
     } catch (error) {
       if (isSuppressed(error)) return null
       throw error
@@ -424,10 +391,11 @@ export class PathRun {
   /** True when the test holds for some pair; in strict mode an error or an unknown pair makes all unknown. */
   #some(left: Path, right: Path | undefined, current: Item, test: (a: Item, b: Item) => Truth): Truth {
     try {
-      const others = right === undefined ? [jsonNull] : [...this.#opened(right, current)]
+      const items = this.#opened(left, current)
+      const others = right === undefined ? [jsonNull] : this.#opened(right, current)
       let found = false
       let unknown = false
-      for (const a of this.#opened(left, current)) {
+      for (const a of items) {
         this.#effort.spend(others.length)
         for (const b of others) {
           const truth = test(a, b)
@@ -473,6 +441,12 @@ export class PathRun {
   }
 }
 
+/** Whether a step applies to each element of an array in lax mode. */
+function opensArrays(step: PathStep): boolean {
+  if (step.kind === 'method') return step.name !== 'type' && step.name !== 'size'
+  return step.kind !== 'anyElement' && step.kind !== 'elements' && step.kind !== 'descendants'
+}
+
 function holds(operator: ComparisonOperator, order: number): boolean {
   switch (operator) {
     case '==':
@@ -513,7 +487,7 @@ function toDouble(item: Item): Item {
   throw pathError('non_numeric_sql_json_item', message)
 }
 
-function numberMethod(name: 'abs' | 'floor' | 'ceiling', item: Item): Numeric {
+function numberMethod(name: PathMethod, item: Item): Numeric {
   if (!(item instanceof Numeric)) {
     const message = `jsonpath item method .${name}() can only be applied to a numeric value`
     throw pathError('non_numeric_sql_json_item', message)

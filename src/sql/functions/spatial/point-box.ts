@@ -50,17 +50,17 @@ const contains = (a: Box, b: Box): boolean =>
 const bound = (a: Box, b: Box): Box =>
   boxOf(Math.min(a.minX, b.minX), Math.min(a.minY, b.minY), Math.max(a.maxX, b.maxX), Math.max(a.maxY, b.maxY))
 
-type Arithmetic = (x: number, y: number, u: number, v: number) => readonly [number, number]
+type Arithmetic = (x: number, y: number, u: number, v: number) => Box
 
 /** Points are complex numbers: multiplication scales and rotates. */
 const arithmetic: Readonly<Record<string, Arithmetic>> = {
-  add: (x, y, u, v) => [x + u, y + v],
-  sub: (x, y, u, v) => [x - u, y - v],
-  mul: (x, y, u, v) => [x * u - y * v, x * v + y * u],
+  add: (x, y, u, v) => pointAt(x + u, y + v),
+  sub: (x, y, u, v) => pointAt(x - u, y - v),
+  mul: (x, y, u, v) => pointAt(x * u - y * v, x * v + y * u),
   div: (x, y, u, v) => {
     const norm = u * u + v * v
     if (norm === 0) throw new DbError('division_by_zero', 'division by zero')
-    return [(x * u + y * v) / norm, (y * u - x * v) / norm]
+    return pointAt((x * u + y * v) / norm, (y * u - x * v) / norm)
   },
 }
 
@@ -72,8 +72,11 @@ const shared: Record<string, FunctionCode> = {
   above: (a: Box, b: Box) => less(b.maxY, a.minY),
 }
 for (const [name, apply] of Object.entries(arithmetic))
-  shared[name] = (a: Box, { minX, minY }: Box) =>
-    boxOf(...apply(a.minX, a.minY, minX, minY), ...apply(a.maxX, a.maxY, minX, minY))
+  shared[name] = (a: Box, { minX, minY }: Box) => {
+    const low = apply(a.minX, a.minY, minX, minY)
+    const high = apply(a.maxX, a.maxY, minX, minY)
+    return boxOf(low.minX, low.minY, high.minX, high.minY)
+  }
 
 export const pointBoxCode: Record<string, FunctionCode> = {
   ...Object.fromEntries(

@@ -2,7 +2,8 @@
  * The code of the postgis extension. tools/postgis-rows.ts declares the signatures. A function's prosrc is
  * `geometry_NAME` or `geography_NAME`, by the table below that holds it.
  */
-import { DbError } from '../../../base/index.ts'
+
+import { compareBytes, DbError } from '../../../base/index.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { parseJson } from '../../types/json/json-parser.ts'
@@ -30,6 +31,7 @@ import { kindOfTypmod, parseGeometry, sridOfTypmod, toGeography } from '../../ty
 import { pointAt } from '../../types/spatial/point-box.ts'
 import { readWkb, wkbOf } from '../../types/spatial/wkb.ts'
 import { formatWkt, parseWkt } from '../../types/spatial/wkt.ts'
+import { formatHex } from '../../types/string/bytea.ts'
 import type { Value } from '../../types/type.ts'
 import type { AggregateCode, FunctionCode, FunctionMaker } from '../function.ts'
 import * as edit from './editors.ts'
@@ -45,7 +47,7 @@ const wktDigits = 15
 const geoJsonDigits = 9
 
 const labelled = (g: G, srid: number | undefined): G => (srid === undefined ? g : g.withSrid(checkedSrid(srid)))
-const compare = (a: G, b: G): number => wkbOf(a).compare(wkbOf(b))
+const compare = (a: G, b: G): number => Math.sign(compareBytes(wkbOf(a), wkbOf(b)))
 export const geometryJson = (g: G): string => formatGeoJson(g, wktDigits, g.srid)
 
 /** The box operators accept an operand without an SRID, as in `geom && ST_MakeEnvelope(0, 0, 1, 1)`. */
@@ -164,7 +166,7 @@ const geometry: Record<string, FunctionCode> = {
   fromjsonb: (value: Jsonb) => parseGeoJson(formatJsonb(value)),
   frompoint: ({ minX, minY }: Box) => fromCoordinates(Kind.point, [minX, minY]),
   fromgeography: (g: G) => g,
-  tohex: (g: G) => wkbOf(g).toString('hex').toUpperCase(),
+  tohex: (g: G) => formatHex(wkbOf(g)).toUpperCase(),
   tojson: geometryJson,
   tojsonb: (g: G) => parseJson(geometryJson(g)),
   topoint: (g: G) => (edit.positionOf(g, 'a cast to point').length === 0 ? null : pointAt(g.xy[0], g.xy[1])),

@@ -3,8 +3,11 @@
  *
  * Not here: encode and decode (encoding.ts).
  */
+
 import { DbError, joinBytes, reserve } from '../../../base/index.ts'
+import { copyOf } from '../../../encoding/index.ts'
 import { builtinType } from '../../types/registry.ts'
+import { decodeLatin1 } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
 import { substring } from './text.ts'
 
@@ -28,16 +31,21 @@ function overlay(a: Uint8Array, b: Uint8Array, start: number, length: number): U
 }
 
 function positionOf(a: Uint8Array, part: Uint8Array): number {
-  return Buffer.from(a.buffer, a.byteOffset, a.length).indexOf(part) + 1
+  return decodeLatin1(a).indexOf(decodeLatin1(part)) + 1
 }
 
+/** A bit for each byte value that `trim` removes. */
+const members = new Int32Array(8)
+const isMember = (byte: number): boolean => (members[byte >> 5] & (1 << byte)) !== 0
+
 function trim(a: Uint8Array, set: Uint8Array, start: boolean, end: boolean): Uint8Array {
-  const members = new Set(set)
+  members.fill(0)
+  for (let i = 0; i < set.length; i++) members[set[i] >> 5] |= 1 << set[i]
   let from = 0
   let to = a.length
-  while (start && from < to && members.has(a[from])) from++
-  while (end && to > from && members.has(a[to - 1])) to--
-  return a.slice(from, to)
+  while (start && from < to && isMember(a[from])) from++
+  while (end && to > from && isMember(a[to - 1])) to--
+  return copyOf(a, from, to)
 }
 
 function checkIndex(index: number, length: number): void {
@@ -62,9 +70,9 @@ function setBit(a: Uint8Array, index: number, value: number): Uint8Array {
 }
 
 function bitCount(byte: number): number {
-  let count = 0
-  for (let rest = byte; rest > 0; rest &= rest - 1) count++
-  return count
+  const pairs = byte - ((byte >> 1) & 0x55)
+  const nibbles = (pairs & 0x33) + ((pairs >> 2) & 0x33)
+  return (nibbles + (nibbles >> 4)) & 0x0f
 }
 
 type BitOperation = (a: string, b: string) => boolean

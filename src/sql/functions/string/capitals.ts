@@ -28,6 +28,8 @@ function titledWord(word: string, rules: CaseRules): string {
   return before + titleCase(first, rules) + rules.lower(first + rest).slice(rules.lower(first).length)
 }
 
+const alphanumeric = /[\p{L}\p{N}]/u
+
 function initialCapitals(text: string, rules: CaseRules): string {
   const out = new TextBuilder()
   if (rules.language !== undefined) {
@@ -38,13 +40,25 @@ function initialCapitals(text: string, rules: CaseRules): string {
     }
     return out.finish()
   }
-  const alphanumeric = rules.alphabet === 'ascii' ? /[a-zA-Z0-9]/ : /[\p{L}\p{N}]/u
+  // These rules map one letter to one letter of the same length.
+  const lower = rules.lower(text)
+  let copied = 0
   let inside = false
-  for (const letter of text) {
-    out.add(inside ? rules.lower(letter) : rules.upper(letter))
-    inside = alphanumeric.test(letter)
+  for (let at = 0, end = 0; at < text.length; at = end) {
+    const code = text.codePointAt(at)!
+    end = at + (code > 0xffff ? 2 : 1)
+    const isAsciiLetter = (code | 0x20) >= 0x61 && (code | 0x20) <= 0x7a
+    if (!inside && (isAsciiLetter || code > 0x7f)) {
+      const isPlain = isAsciiLetter && rules.alphabet !== 'turkic'
+      out.add(
+        lower.slice(copied, at) + (isPlain ? String.fromCharCode(code & ~0x20) : rules.upper(text.slice(at, end))),
+      )
+      copied = end
+    }
+    if (code <= 0x7f) inside = isAsciiLetter || (code >= 0x30 && code <= 0x39)
+    else inside = rules.alphabet !== 'ascii' && alphanumeric.test(text.slice(at, end))
   }
-  return out.finish()
+  return out.finish() + lower.slice(copied)
 }
 
 export const caseMakers: Record<string, FunctionMaker> = {

@@ -6,26 +6,29 @@
 
 import { hash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
+import { scratch, takeBytes, utf8Bytes } from '../../types/scratch.ts'
 import { formatHex, parseEscape, parseHex } from '../../types/string/bytea.ts'
-import { codePointLength } from '../../types/string/code-points.ts'
+import { codePointLength, decodeLatin1 } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
 import { TextBuilder } from './text-builder.ts'
-
-function viewOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-}
 
 function encode(bytes: Uint8Array, format: string): string {
   switch (format.toLowerCase()) {
     case 'hex':
       return formatHex(bytes)
     case 'base64':
-      return viewOf(bytes).toString('base64').replace(/.{76}/g, '$&\n')
+      return encodeBase64(bytes)
     case 'escape':
       return encodeEscape(bytes)
     default:
       throw new DbError('invalid_parameter_value', `unrecognized encoding: "${format}"`)
   }
+}
+
+function encodeBase64(bytes: Uint8Array): string {
+  const text: string = Buffer.prototype.base64Slice.call(bytes, 0, bytes.length)
+  return text.length < 76 ? text : text.replace(/.{76}/g, '$&\n')
 }
 
 /** The escape format of encode(): only NUL, high bytes and backslash are escaped. */
@@ -69,7 +72,7 @@ function decodeBase64(text: string): Uint8Array {
       hint: 'Input data is missing padding, is truncated, or is otherwise corrupted.',
     })
   }
-  return new Uint8Array(Buffer.from(packed, 'base64'))
+  return bytesOf(packed, 'base64')
 }
 
 /** PostgreSQL's names of character sets, without separators, to the runtime's. */
@@ -99,22 +102,24 @@ const charsets: Record<string, string> = {
   euccn: 'gb2312',
 }
 
-function charsetOf(name: string, role: string): string {
+const charsetOf = cachedParser((name, role) => {
   const charset = charsets[name.toLowerCase().replace(/[^a-z0-9]/g, '')]
   if (charset === undefined) {
     throw new DbError('invalid_parameter_value', `invalid ${role}encoding name "${name}"`)
   }
   return charset
-}
+})
+
+const decoderOf = cachedParser((charset) => new TextDecoder(charset, { fatal: true, ignoreBOM: true }))
 
 function fromCharset(bytes: Uint8Array, name: string, role = 'source '): string {
   const charset = charsetOf(name, role)
   if (charset === 'latin1') {
-    if (!bytes.includes(0)) return viewOf(bytes).toString('latin1')
+    if (!bytes.includes(0)) return decodeLatin1(bytes)
     throw new DbError('character_not_in_repertoire', 'invalid byte sequence for encoding "LATIN1": 0x00')
   }
   try {
-    const text = new TextDecoder(charset, { fatal: true, ignoreBOM: true }).decode(bytes)
+    const text = decoderOf(charset).decode(bytes)
     if (!text.includes('\0')) return text
   } catch (error) {
     if (!(error instanceof TypeError)) throw error
@@ -143,20 +148,27 @@ function invalidSequence(bytes: Uint8Array, name: string): DbError {
 
 function toCharset(text: string, name: string): Uint8Array {
   const charset = charsetOf(name, 'destination ')
-  if (charset === 'utf-8') return new Uint8Array(Buffer.from(text))
+  if (charset === 'utf-8') return utf8Bytes(text)
   if (charset !== 'latin1')
     throw new DbError('feature_not_supported', `conversion to encoding "${name}" is not supported`)
-  for (const c of text) {
-    if (c.codePointAt(0)! < 256) continue
+  const [c] = /[^\0-\xff]/u.exec(text) ?? []
+  if (c !== undefined) {
     const bytes = [...Buffer.from(c)].map((byte) => `0x${byte.toString(16).padStart(2, '0')}`).join(' ')
     const message = `character with byte sequence ${bytes} in encoding "UTF8" has no equivalent in encoding "LATIN1"`
     throw new DbError('untranslatable_character', message)
   }
-  return new Uint8Array(Buffer.from(text, 'latin1'))
+  return bytesOf(text, 'latin1')
+}
+
+function bytesOf(text: string, encoding: 'latin1' | 'base64'): Uint8Array {
+  const out = scratch()
+  out.reserve(text.length)
+  out.length = out.buffer.write(text, 0, encoding)
+  return takeBytes(out)
 }
 
 function digest(algorithm: string): FunctionCode {
-  return (bytes: Uint8Array) => new Uint8Array(hash(algorithm, bytes, 'buffer'))
+  return (bytes: Uint8Array) => bytesOf(hash(algorithm, bytes, 'binary'), 'latin1')
 }
 
 export const encodingCode: Record<string, FunctionCode> = {

@@ -5,8 +5,10 @@
  * no matching machine, the rest is matched with backtracking over % only.
  * Not here: regular expressions (regexp*.ts) — SIMILAR TO becomes one.
  */
+
 import { charge, DbError } from '../../../base/index.ts'
-import { utf8Length } from '../../types/string/code-points.ts'
+import { lastParsed } from '../../regexp/parse-cache.ts'
+import { decodeLatin1, utf8Length } from '../../types/string/code-points.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 
@@ -118,27 +120,16 @@ function danglingEscape(): DbError {
   return new DbError('invalid_escape_sequence', 'LIKE pattern must not end with escape character')
 }
 
-/** Keeps the compiled form of the last pattern. */
 function liking(insensitive: boolean, negated: boolean, prepare?: (value: any) => string): FunctionMaker {
   return ({ caseRules }) => {
     const lower = caseRules?.lower ?? lowerCase
-    let last: unknown
-    let test: TextTest = () => false
+    const testOf = lastParsed((pattern) => compileLike(insensitive ? lower(pattern) : pattern))
     return (value: any, pattern: any) => {
-      if (pattern !== last) {
-        const text = prepare === undefined ? pattern : prepare(pattern)
-        test = compileLike(insensitive ? lower(text) : text)
-        last = pattern
-      }
+      const test = testOf(prepare === undefined ? pattern : prepare(pattern))
       const text = prepare === undefined ? value : prepare(value)
       return test(insensitive ? lower(text) : text) !== negated
     }
   }
-}
-
-/** Bytes as a text of one character a byte. */
-function latin1(bytes: Uint8Array): string {
-  return Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length) as string
 }
 
 /** Rewrites a pattern with another escape character to one with backslash. */
@@ -221,8 +212,8 @@ const similarLetters: Record<string, string> = {
 }
 
 export const likeMakers: Record<string, FunctionMaker> = {
-  bytealike: liking(false, false, latin1),
-  byteanlike: liking(false, true, latin1),
+  bytealike: liking(false, false, decodeLatin1),
+  byteanlike: liking(false, true, decodeLatin1),
 }
 for (const prefix of ['text', 'name', 'bpchar']) {
   likeMakers[`${prefix}like`] = liking(false, false)
@@ -234,7 +225,7 @@ for (const prefix of ['text', 'name', 'bpchar']) {
 export const likeCode: Record<string, FunctionCode> = {
   like_escape: changeEscape,
   like_escape_bytea: (pattern: Uint8Array, escapeChar: Uint8Array) =>
-    new Uint8Array(Buffer.from(changeEscape(latin1(pattern), latin1(escapeChar)), 'latin1')),
+    new Uint8Array(Buffer.from(changeEscape(decodeLatin1(pattern), decodeLatin1(escapeChar)), 'latin1')),
   similar_to_escape_1: (pattern: string) => similarPattern(pattern, '\\'),
   similar_to_escape_2: (pattern: string, escapeChar: string) => similarPattern(pattern, escapeChar),
   similar_escape: (pattern: string | null, escapeChar: string | null) =>

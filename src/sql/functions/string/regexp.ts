@@ -5,6 +5,7 @@
  */
 
 import { DbError, progress, reserve } from '../../../base/index.ts'
+import { cachedParser, lastParsed } from '../../regexp/parse-cache.ts'
 import { compileRegexp, type Match, type Regexp, withAlphabet } from '../../regexp/regexp-match.ts'
 import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { textOid } from '../../types/oids.ts'
@@ -19,17 +20,13 @@ export const takesRegexp = /^(text|name|bpchar)(ic)?regex|^regexp_/
 /** A test whose expression is compiled again only when the pattern changes. */
 function testing(flags: string, negated: boolean): FunctionMaker {
   return () => {
-    let last: string | undefined
-    let regexp: Regexp | undefined
-    return (text: string, pattern: string) => {
-      if (pattern !== last) {
-        regexp = compileRegexp(pattern, flags)
-        last = pattern
-      }
-      return regexp!.test(text) !== negated
-    }
+    const regexpOf = lastParsed(compileRegexp)
+    return (text: string, pattern: string) => regexpOf(pattern, flags).test(text) !== negated
   }
 }
+
+const withoutGlobal = cachedParser((flags) => flags.replaceAll('g', ''))
+const similarOf = cachedParser(similarPattern)
 
 /** Takes "g" out of flags; raises for it where it makes no sense. */
 function splitFlags(flags: string, name: string | undefined, hint?: string): { flags: string; all: boolean } {
@@ -38,7 +35,7 @@ function splitFlags(flags: string, name: string | undefined, hint?: string): { f
     const message = `${name} does not support the "global" option`
     throw new DbError('invalid_parameter_value', message, hint === undefined ? undefined : { hint })
   }
-  return { flags: flags.replaceAll('g', ''), all }
+  return { flags: all ? withoutGlobal(flags) : flags, all }
 }
 
 /** Captured groups as an array, or the whole match when there are none. */
@@ -215,7 +212,7 @@ export const regexpCode: Record<string, FunctionCode> = {
   textregexreplace_extended_no_n: (a: string, p: string, r: string, start: number) =>
     replaceFrom(a, p, r, start, 1, ''),
   textregexsubstr: substringOf,
-  'substring(text,text,text)': (a: string, p: string, e: string) => substringOf(a, similarPattern(p, e)),
+  'substring(text,text,text)': (a: string, p: string, e: string) => substringOf(a, similarOf(p, e)),
   regexp_like: like,
   regexp_like_no_flags: (a: string, p: string) => like(a, p, ''),
   regexp_count: count,
@@ -246,9 +243,6 @@ export const regexpSetMakers: Record<string, FunctionMaker> = {
 export function withCollatedPattern(source: string, { caseRules }: CallSite, code: FunctionCode): FunctionCode {
   const alphabet = caseRules?.alphabet ?? 'unicode'
   if (alphabet === 'unicode' || !takesRegexp.test(source)) return code
-  let [last, marked]: (string | undefined)[] = []
-  return (text, pattern, ...others) => {
-    if (pattern !== last) [last, marked] = [pattern, withAlphabet(pattern, alphabet)]
-    return code(text, marked, ...others)
-  }
+  const marked = lastParsed((pattern) => withAlphabet(pattern, alphabet))
+  return (text, pattern, ...others) => code(text, marked(pattern), ...others)
 }

@@ -4,18 +4,23 @@ import { knobs, maxStringLength, reserve, stringTooLong } from '../../../base/in
 /** The memory of a short string in an array. */
 export const pieceBytes = 32
 
+/** Estimate: for this many pieces, `+=` is faster than `join`. */
+const maxConcatenated = 12
+
 export class TextBuilder {
   #text = ''
+  #count = 0
   readonly #pieces: string[] = []
 
   /** Throws out_of_memory and query_canceled. */
   add(piece: string): void {
     reserve(2 * piece.length + 1)
-    if (this.#pieces.push(piece) === knobs.textPiecesPerChunk) this.#text += this.#pieces.splice(0).join('')
+    if (this.#count++ < Math.min(maxConcatenated, knobs.textPiecesPerChunk)) this.#text += piece
+    else if (this.#pieces.push(piece) === knobs.textPiecesPerChunk) this.#text += this.#pieces.splice(0).join('')
   }
 
   finish(): string {
-    return this.#text + this.#pieces.join('')
+    return this.#pieces.length === 0 ? this.#text : this.#text + this.#pieces.join('')
   }
 }
 

@@ -3,9 +3,12 @@
  *
  * Not here: how texts become vectors and queries, are matched and ranked (text-search).
  */
+
 import { DbError } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import { configurationOf, dictionaryOf, mappingsOf } from '../../text-search/dictionaries.ts'
 import { headline, headlineOptions } from '../../text-search/headline.ts'
+import { termsOf } from '../../text-search/hits.ts'
 import { matches } from '../../text-search/match.ts'
 import { plainQuery, webQuery, writtenQuery } from '../../text-search/query.ts'
 import { coverRank, rank, weightsOf } from '../../text-search/rank.ts'
@@ -118,22 +121,18 @@ function setWeight(vector: TsVector, letter: string, only?: SqlArray): TsVector 
 function concatenate(a: TsVector, b: TsVector): TsVector {
   let last = 0
   for (const own of a.places) for (const p of own ?? []) last = Math.max(last, positionOf(p))
-  const found = new Map(a.words.map((word, i) => [word, [...(a.places[i] ?? [])]]))
+  const found = new Map<string, number[]>()
+  for (let i = 0; i < a.words.length; i++) found.set(a.words[i], a.places[i]?.slice() ?? [])
   b.words.forEach((word, i) => {
     const own = (b.places[i] ?? []).map((p) => placeOf(positionOf(p) + last, weightOf(p)))
-    const known = found.get(word)
-    if (known === undefined) found.set(word, own)
-    else known.push(...own)
+    found.set(word, found.get(word)?.concat(own) ?? own)
   })
   return vectorOf(found)
 }
 
 function without(vector: TsVector, gone: ReadonlySet<unknown>): TsVector {
-  const kept = vector.words.flatMap((word, i) => (gone.has(word) ? [] : [i]))
-  return new TsVector(
-    kept.map((i) => vector.words[i]),
-    kept.map((i) => vector.places[i]),
-  )
+  const isKept = (_: unknown, i: number): boolean => !gone.has(vector.words[i])
+  return new TsVector(vector.words.filter(isKept), vector.places.filter(isKept))
 }
 
 function filter(vector: TsVector, array: SqlArray): TsVector {
@@ -184,7 +183,7 @@ function askable(node: QueryNode): QueryNode | undefined {
 }
 
 function texts(query: TsQuery): Set<string> {
-  return new Set(nodesOf(query.root).flatMap((n) => (n.kind === 'word' ? [n.text] : [])))
+  return new Set(termsOf(query.root).map(({ text }) => text))
 }
 
 function contains(a: TsQuery, b: TsQuery): boolean {
@@ -204,7 +203,11 @@ const vectorCode: Record<string, FunctionCode> = {
   ...configured('json_to_tsvector', (c, a: string, parts: Jsonb, x) =>
     documentVector(c, jsonTexts(a, partsAsked(parts)), x),
   ),
-  tsvector_strip: (a: TsVector) => new TsVector(a.words, new Array(a.words.length).fill(undefined)),
+  tsvector_strip: (a: TsVector) =>
+    new TsVector(
+      a.words,
+      a.words.map(() => undefined),
+    ),
   tsvector_length: (a: TsVector) => a.words.length,
   tsvector_setweight: (a: TsVector, letter: string) => setWeight(a, letter),
   tsvector_setweight_by_filter: (a: TsVector, letter: string, only: SqlArray) => setWeight(a, letter, only),
@@ -254,10 +257,12 @@ const matchCode: Record<string, FunctionCode> = {
 
 type Show = (change: (text: string) => string, document: any) => unknown
 
+const optionsOf = cachedParser(headlineOptions)
+
 /** ts_headline over one type of document, with and without options. */
 function headlines(name: string, show: Show): Record<string, FunctionCode> {
   const run = (configuration: number, document: unknown, query: TsQuery, options: string, x: TypeContext) => {
-    const read = headlineOptions(options)
+    const read = optionsOf(options)
     return show((text) => headline(configurationOf(configuration, x), text, query, read), document)
   }
   return {

@@ -5,6 +5,8 @@
  */
 
 import { charge, DbError, reserve } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
+import { scratch, takeText } from '../../types/scratch.ts'
 import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../../types/string/code-points.ts'
 import { caseRules } from '../../types/string/letter-case.ts'
 import { trimBlanks, truncateName } from '../../types/string/text.ts'
@@ -53,13 +55,9 @@ function pad(text: string, length: number, fill: string, left: boolean): string 
   if (missing <= 0) return slicePoints(text, 0, wanted)
   if (fill === '') return text
   reserve(2 * missing)
-  let padding: string
-  if (isPlain(fill)) {
-    padding = fill.repeat(Math.ceil(missing / fill.length)).slice(0, missing)
-  } else {
-    const points = [...fill]
-    padding = fill.repeat(Math.floor(missing / points.length)) + points.slice(0, missing % points.length).join('')
-  }
+  if (isPlain(text) && isPlain(fill)) return left ? text.padStart(wanted, fill) : text.padEnd(wanted, fill)
+  const points = [...fill]
+  const padding = fill.repeat(Math.floor(missing / points.length)) + points.slice(0, missing % points.length).join('')
   return left ? padding + text : text + padding
 }
 
@@ -104,7 +102,10 @@ function splitPart(text: string, delimiter: string, field: number): string {
 function reverse(text: string): string {
   if (utf8Length(text) === text.length) {
     reserve(3 * text.length)
-    return Buffer.from(text, 'latin1').reverse().toString('latin1')
+    const out = scratch()
+    out.reserve(text.length)
+    for (let at = text.length - 1; at >= 0; at--) out.buffer[out.length++] = text.charCodeAt(at)
+    return takeText(out)
   }
   const out = new TextBuilder()
   for (let end = text.length; end > 0; ) {
@@ -115,17 +116,38 @@ function reverse(text: string): string {
   return out.finish()
 }
 
+/** Returns the replacements by code point. They are an array for the first 256, which is faster. */
+const translationOf = cachedParser(
+  (from, to) => {
+    const target = [...to]
+    const low = new Array<string | undefined>(256)
+    const high = new Map<number, string>()
+    let i = 0
+    for (const c of from) {
+      const code = c.codePointAt(0)!
+      const replacement = target[i++] ?? ''
+      if (code < low.length) low[code] ??= replacement
+      else if (!high.has(code)) high.set(code, replacement)
+    }
+    return { low, high }
+  },
+  ({ low }) => low.length,
+)
+
 function translate(text: string, from: string, to: string): string {
   if (text === '' || from === '') return text
-  const source = [...from]
-  const target = [...to]
-  const map = new Map<string, string>()
-  source.forEach((c, i) => {
-    if (!map.has(c)) map.set(c, target[i] ?? '')
-  })
+  const { low, high } = translationOf(from, to)
   const out = new TextBuilder()
-  for (const c of text) out.add(map.get(c) ?? c)
-  return out.finish()
+  let copied = 0
+  for (let at = 0, end = 0; at < text.length; at = end) {
+    const code = text.codePointAt(at)!
+    end = at + (code > 0xffff ? 2 : 1)
+    const replacement = code < low.length ? low[code] : high.get(code)
+    if (replacement === undefined) continue
+    out.add(text.slice(copied, at) + replacement)
+    copied = end
+  }
+  return out.finish() + text.slice(copied)
 }
 
 function repeat(text: string, count: number): string {

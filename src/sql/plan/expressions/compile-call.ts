@@ -48,7 +48,7 @@ function orderedCall(code: FunctionCode, args: readonly Node[], rounds: readonly
   const evals = args.map((n) => n.eval)
   return {
     eval: (x) => {
-      const values = new Array<Value>(evals.length)
+      const values = new Array<Value>(evals.length + 1)
       for (const round of rounds) {
         let missing = false
         for (const i of round) {
@@ -57,7 +57,8 @@ function orderedCall(code: FunctionCode, args: readonly Node[], rounds: readonly
         }
         if (missing) return null
       }
-      return code(...values, x.types)
+      values[evals.length] = x.types
+      return code.apply(undefined, values)
     },
   }
 }
@@ -94,15 +95,8 @@ function strictCall(code: FunctionCode, args: readonly Node[]): Node {
           return u === null || v === null || w === null ? null : code(u, v, w, x.types)
         },
       }
-    default: {
-      const evals = args.map((n) => n.eval)
-      return {
-        eval: (x) => {
-          const values = evals.map((e) => e(x))
-          return values.includes(null) ? null : code(...values, x.types)
-        },
-      }
-    }
+    default:
+      return listCall(code, args, true)
   }
 }
 
@@ -185,7 +179,21 @@ function anyCall(code: FunctionCode, args: readonly Node[]): Node {
   const evals = args.map((n) => n.eval)
   if (evals.length === 1) return { eval: (x) => code(evals[0](x), x.types) }
   if (evals.length === 2) return { eval: (x) => code(evals[0](x), evals[1](x), x.types) }
-  return { eval: (x) => code(...evals.map((e) => e(x)), x.types) }
+  return listCall(code, args, false)
+}
+
+function listCall(code: FunctionCode, args: readonly Node[], strict: boolean): Node {
+  const evals = args.map((n) => n.eval)
+  const blank: Value[] = [...evals.map(() => null), null]
+  return {
+    eval: (x) => {
+      const values = blank.slice()
+      let hasNull = false
+      for (let i = 0; i < evals.length; i++) if ((values[i] = evals[i](x)) === null) hasNull = true
+      values[evals.length] = x.types
+      return strict && hasNull ? null : code.apply(undefined, values)
+    },
+  }
 }
 
 /** Each step reads what the one before it gave from a register. */

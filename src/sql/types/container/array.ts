@@ -9,10 +9,11 @@
  */
 
 import { DbError, reserve, withEffort } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, shortData, type TypeFacts } from '../base-type.ts'
 import { keyInt32 } from '../key-encoding.ts'
 import { firstUserOid } from '../oids.ts'
+import { keyString } from '../scratch.ts'
 import type { Type, TypeContext, Value } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 import { readArray } from './array-input.ts'
@@ -38,11 +39,18 @@ export class SqlArray {
   }
 }
 
+/** Short arrays share their lists of dimensions and bounds. */
+const smallLists: readonly (readonly number[])[] = Array.from({ length: 64 }, (_, n) => [n])
+
 /** A one-dimensional array from 1; the empty array when there are no items. */
 export function arrayOf(elementOid: number, items: readonly Value[]): SqlArray {
   return items.length === 0
     ? new SqlArray(elementOid, [], [], [])
-    : new SqlArray(elementOid, [items.length], [1], items)
+    : new SqlArray(elementOid, listOf(items.length), smallLists[1], items)
+}
+
+function listOf(n: number): readonly number[] {
+  return n >= 0 && n < smallLists.length ? smallLists[n] : [n]
 }
 
 /** Most items an array may have, and most dimensions. */
@@ -177,9 +185,7 @@ export class ArrayType extends BaseType {
   }
 
   override key(value: SqlArray): string {
-    const writer = new ByteWriter(64)
-    this.encodeKey(value, writer)
-    return writer.bytes.toString('latin1')
+    return keyString(this, value)
   }
 
   override encodeKey(value: SqlArray, out: ByteWriter): void {
@@ -221,10 +227,6 @@ function encodeArray(value: SqlArray, element: Type, out: ByteWriter, forClient:
   }
 }
 
-function shortData(): DbError {
-  return new DbError('protocol_violation', 'insufficient data left in message')
-}
-
 function decodeArray(bytes: Uint8Array, start: number, end: number, element: Type, client?: TypeContext): SqlArray {
   if (end - start < 12) throw shortData()
   const depth = readI32(bytes, start)
@@ -238,13 +240,13 @@ function decodeArray(bytes: Uint8Array, start: number, end: number, element: Typ
     throw new DbError('datatype_mismatch', message)
   }
   let at = start + 12
-  const dimensions = youngArray<number>(depth)
-  const lowerBounds = youngArray<number>(depth)
+  let dimensions: readonly number[] = smallLists[0]
+  let lowerBounds = dimensions
   let count = depth === 0 ? 0 : 1
   if (end - at < depth * 8) throw shortData()
   for (let i = 0; i < depth; i++) {
-    dimensions[i] = readI32(bytes, at)
-    lowerBounds[i] = readI32(bytes, at + 4)
+    dimensions = i === 0 ? listOf(readI32(bytes, at)) : [...dimensions, readI32(bytes, at)]
+    lowerBounds = i === 0 ? listOf(readI32(bytes, at + 4)) : [...lowerBounds, readI32(bytes, at + 4)]
     if (client && (dimensions[i] < 0 || lowerBounds[i] + dimensions[i] > 0x7fffffff))
       throw new DbError('program_limit_exceeded', 'array size exceeds the maximum allowed')
     count *= dimensions[i]

@@ -7,10 +7,13 @@
  *
  * Not here: operators and functions (functions/multiranges.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, fieldEnd, readI32, shortData, type TypeFacts } from '../base-type.ts'
+import { keyString } from '../scratch.ts'
 import type { TypeContext } from '../type.ts'
+import { youngArray } from '../young-array.ts'
 import { emptyRange, type RangeType, SqlRange } from './range.ts'
 
 export class SqlMultirange {
@@ -54,7 +57,9 @@ export class MultirangeType extends BaseType {
   make(ranges: readonly SqlRange[]): SqlMultirange {
     const type = this.range
     const out: SqlRange[] = []
-    for (const range of ranges.filter((r) => !r.empty).sort((a, b) => type.compare(a, b))) {
+    const isSorted = ranges.every((range, i) => i === 0 || type.compare(ranges[i - 1], range) <= 0)
+    for (const range of isSorted ? ranges : ranges.toSorted((a, b) => type.compare(a, b))) {
+      if (range.empty) continue
       const last = out[out.length - 1]
       if (last !== undefined && (type.overlaps(last, range) || type.touches(last.upper, range.lower)))
         out[out.length - 1] = type.merge(last, range)
@@ -112,18 +117,15 @@ export class MultirangeType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlMultirange {
-    const short = () => new DbError('protocol_violation', 'insufficient data left in message')
-    if (end - start < 4) throw short()
-    const ranges: SqlRange[] = []
-    let at = start + 4
-    for (let count = readI32(bytes, start) >>> 0; count > 0; count--) {
-      const length = end - at < 4 ? -1 : readI32(bytes, at)
-      at += 4
-      if (length < 0 || end - at < length) throw short()
-      ranges.push(this.range.decode(bytes, at, at + length, client))
-      at += length
+    if (end - start < 4) throw shortData()
+    const count = readI32(bytes, start) >>> 0
+    const ranges = youngArray<SqlRange>(Math.min(count, (end - start) >> 2))
+    for (let i = 0, at = start + 4; i < count; i++) {
+      const next = fieldEnd(bytes, at, end)
+      ranges[i] = this.range.decode(bytes, at + 4, next, client)
+      at = next
     }
-    return this.make(ranges)
+    return client === undefined ? new SqlMultirange(ranges) : this.make(ranges)
   }
 
   override compare({ ranges: a }: SqlMultirange, { ranges: b }: SqlMultirange): number {
@@ -135,9 +137,7 @@ export class MultirangeType extends BaseType {
   }
 
   override key(value: SqlMultirange): string {
-    const writer = new ByteWriter(64)
-    this.encodeKey(value, writer)
-    return writer.bytes.toString('latin1')
+    return keyString(this, value)
   }
 
   override encodeKey({ ranges }: SqlMultirange, out: ByteWriter): void {

@@ -9,11 +9,13 @@
  * Ranges of integers and dates have one form for what is the same: [lower, upper).
  * Not here: operators and functions (functions/ranges.ts), the reading of texts (range-input.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, canonical, invalidBinary, readI32, type TypeFacts } from '../base-type.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, canonical, fieldEnd, invalidBinary, shortData, type TypeFacts } from '../base-type.ts'
 import { isDate } from '../datetime/calendar.ts'
 import { dateOid, int4Oid, int8Oid } from '../oids.ts'
+import { keyString } from '../scratch.ts'
 import type { Type, TypeContext, Value } from '../type.ts'
 import { quoteBound, readRange } from './range-input.ts'
 
@@ -91,10 +93,9 @@ export class RangeType extends BaseType {
     if (this.#crossed(lower, upper)) return emptyRange
     const next = this.#next
     if (next === undefined) return new SqlRange(false, lower, upper)
-    const finite = (bound: Bound) => bound.value !== null && Math.abs(Number(bound.value)) !== Number.POSITIVE_INFINITY
-    const from = finite(lower) && !lower.inclusive ? lowerBound(next(lower.value), true) : lower
-    const to = finite(upper) && upper.inclusive ? upperBound(next(upper.value), false) : upper
-    return this.#crossed(from, to) ? emptyRange : new SqlRange(false, from, to)
+    const from = !lower.inclusive && isFiniteBound(lower) ? lowerBound(next(lower.value), true) : lower
+    const to = upper.inclusive && isFiniteBound(upper) ? upperBound(next(upper.value), false) : upper
+    return (from !== lower || to !== upper) && this.#crossed(from, to) ? emptyRange : new SqlRange(false, from, to)
   }
 
   /** Whether nothing lies between the bounds. */
@@ -183,23 +184,18 @@ export class RangeType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): SqlRange {
-    const short = () => new DbError('protocol_violation', 'insufficient data left in message')
-    if (end <= start) throw short()
+    if (end <= start) throw shortData()
     const flag = bytes[start]
-    let at = start + 1
-    const bound = (absent: number): Value => {
-      if ((flag & (flags.empty | absent)) !== 0) return null
-      if (end - at < 4) throw short()
-      const length = readI32(bytes, at)
-      at += 4
-      if (length < 0 || end - at < length) throw short()
-      at += length
-      return this.subtype.decode(bytes, at - length, at, client)
-    }
-    const lower = lowerBound(bound(flags.noLower), (flag & flags.lowerInclusive) !== 0)
-    const upper = upperBound(bound(flags.noUpper), (flag & flags.upperInclusive) !== 0)
-    if (at !== end) throw invalidBinary(this.name)
-    return (flag & flags.empty) !== 0 ? emptyRange : this.make(lower, upper)
+    const first = start + 1
+    const second = flag & (flags.empty | flags.noLower) ? first : fieldEnd(bytes, first, end)
+    const low = second === first ? null : this.subtype.decode(bytes, first + 4, second, client)
+    const last = flag & (flags.empty | flags.noUpper) ? second : fieldEnd(bytes, second, end)
+    const high = last === second ? null : this.subtype.decode(bytes, second + 4, last, client)
+    if (last !== end) throw invalidBinary(this.name)
+    if (flag & flags.empty) return emptyRange
+    const lower = lowerBound(low, (flag & flags.lowerInclusive) !== 0)
+    const upper = upperBound(high, (flag & flags.upperInclusive) !== 0)
+    return this.make(lower, upper)
   }
 
   override compare(a: SqlRange, b: SqlRange): number {
@@ -208,9 +204,7 @@ export class RangeType extends BaseType {
   }
 
   override key(value: SqlRange): string {
-    const writer = new ByteWriter(32)
-    this.encodeKey(value, writer)
-    return writer.bytes.toString('latin1')
+    return keyString(this, value)
   }
 
   override encodeKey({ empty, lower, upper }: SqlRange, out: ByteWriter): void {
@@ -241,6 +235,10 @@ export class RangeType extends BaseType {
     const at = bytes[start + 1] === 0 ? start + 2 : this.subtype.skipKey(bytes, start + 2) + 1
     return bytes[at] === 2 ? at + 1 : this.subtype.skipKey(bytes, at + 1) + 1
   }
+}
+
+function isFiniteBound({ value }: Bound): boolean {
+  return value !== null && value !== Number.POSITIVE_INFINITY && value !== Number.NEGATIVE_INFINITY
 }
 
 /** Of bounds with one value: 0 at it, 1 after it, -1 before it. */

@@ -8,9 +8,10 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, readI32, type TypeFacts } from '../base-type.ts'
 import { firstUserOid, recordArrayOid, recordOid } from '../oids.ts'
+import { keyString } from '../scratch.ts'
 import type { Type, TypeContext, Value } from '../type.ts'
 
 export class SqlRecord {
@@ -134,9 +135,7 @@ export class RecordType extends BaseType {
   }
 
   override key(value: SqlRecord): string {
-    const writer = new ByteWriter(64)
-    this.encodeKey(value, writer)
-    return writer.bytes.toString('latin1')
+    return keyString(this, value)
   }
 
   override encodeKey(value: SqlRecord, out: ByteWriter): void {

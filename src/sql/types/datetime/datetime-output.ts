@@ -3,60 +3,47 @@
  *
  * Not here: to_char (functions), reading (datetime-input.ts).
  */
+
 import type { ByteWriter } from '../../../encoding/index.ts'
-import { type Civil, civilOf, dayMicros, dayOf, type Micros, microsOf, timeOf, unixEpochSeconds } from './calendar.ts'
+import { writeInteger } from '../base-type.ts'
+import { scratch, takeText } from '../scratch.ts'
+import { type Civil, civilOf, dayOf, isInfinite, type Micros, microsOf, timeOf } from './calendar.ts'
 import { unixSecondsOf, type Zone } from './time-zone.ts'
 
 const civil: Civil = { year: 0, month: 0, day: 0 }
-const twoDigits = Array.from({ length: 100 }, (_, i) => (i < 10 ? `0${i}` : String(i)))
 
 function infinity(value: Micros): string {
   return value > 0 ? 'infinity' : '-infinity'
 }
 
-/** YYYY-MM-DD of a finite day; the era is the caller's. */
-function dayText(days: number): string {
-  civilOf(days, civil)
-  const year = civil.year > 0 ? civil.year : 1 - civil.year
-  const shown = year > 999 ? String(year) : String(year).padStart(4, '0')
-  return `${shown}-${twoDigits[civil.month]}-${twoDigits[civil.day]}`
-}
-
 export function formatDate(days: number): string {
-  if (!Number.isFinite(days)) return infinity(days)
-  const text = dayText(days)
-  return civil.year > 0 ? text : `${text} BC`
+  const out = scratch()
+  writeDate(days, out)
+  return takeText(out)
 }
 
 /** hh:mm:ss[.f] of microseconds since midnight. */
 export function formatTime(micros: number): string {
-  const seconds = Math.floor(micros / 1e6)
-  const fraction = micros - seconds * 1e6
-  const minutes = (seconds / 60) | 0
-  const hours = (minutes / 60) | 0
-  const text = `${twoDigits[hours]}:${twoDigits[minutes - hours * 60]}:${twoDigits[seconds - minutes * 60]}`
-  if (fraction === 0) return text
-  return `${text}.${String(fraction).padStart(6, '0').replace(/0+$/, '')}`
+  const out = scratch()
+  writeTime(micros, out)
+  return takeText(out)
 }
 
 /** +hh[:mm[:ss]] of seconds east of UTC. */
 export function formatOffset(seconds: number): string {
-  const size = Math.abs(seconds)
-  const hours = (size / 3600) | 0
-  const minutes = ((size / 60) | 0) % 60
-  const rest = size % 60
-  // POSIX zones allow offsets of up to 167 hours.
-  let text = (seconds < 0 ? '-' : '+') + (hours < 100 ? twoDigits[hours] : String(hours))
-  if (minutes !== 0 || rest !== 0) text += `:${twoDigits[minutes]}`
-  if (rest !== 0) text += `:${twoDigits[rest]}`
-  return text
+  const out = scratch()
+  writeOffset(seconds, false, out)
+  return takeText(out)
 }
 
 export function formatTimestamp(value: Micros): string {
-  if (value === Number.POSITIVE_INFINITY || value === Number.NEGATIVE_INFINITY) return infinity(value)
-  const day = dayOf(value)
-  const text = `${dayText(day)} ${formatTime(timeOf(value, day))}`
-  return civil.year > 0 ? text : `${text} BC`
+  return formatTimestampTz(value, undefined)
+}
+
+export function formatTimestampTz(value: Micros, zone: Zone | undefined, isJson = false): string {
+  const out = scratch()
+  writeTimestamp(value, zone, out, isJson)
+  return takeText(out)
 }
 
 /** The local time that a zone shows at an instant: as a timestamp, and the offset in seconds. */
@@ -71,14 +58,6 @@ function shifted(value: Micros, seconds: number): Micros {
   return microsOf(day, timeOf(value, day) + seconds * 1e6)
 }
 
-export function formatTimestampTz(value: Micros, zone: Zone): string {
-  if (value === Number.POSITIVE_INFINITY || value === Number.NEGATIVE_INFINITY) return infinity(value)
-  const { local, offset } = localTime(value, zone)
-  const day = dayOf(local)
-  const text = `${dayText(day)} ${formatTime(timeOf(local, day))}${formatOffset(offset)}`
-  return civil.year > 0 ? text : `${text} BC`
-}
-
 function writeTwo(b: Uint8Array, at: number, value: number): number {
   const tens = (value / 10) | 0
   b[at] = 0x30 + tens
@@ -86,17 +65,20 @@ function writeTwo(b: Uint8Array, at: number, value: number): number {
   return at + 2
 }
 
-/** YYYY-MM-DD of years 1 to 9999 into a buffer; returns the end, or -1 for other years. */
-function writeDay(b: Uint8Array, at: number, days: number): number {
+/** YYYY-MM-DD of a finite day. Returns whether " BC" must follow. */
+function writeDay(days: number, out: ByteWriter): boolean {
   civilOf(days, civil)
-  const year = civil.year
-  if (year < 1 || year > 9999) return -1
-  const century = (year / 100) | 0
-  let end = writeTwo(b, writeTwo(b, at, century), year - century * 100)
+  const year = civil.year > 0 ? civil.year : 1 - civil.year
+  const centuries = (year / 100) | 0
+  if (centuries > 99) writeInteger((centuries / 100) | 0, out)
+  out.reserve(10)
+  const b = out.buffer
+  let end = writeTwo(b, writeTwo(b, out.length, centuries % 100), year - centuries * 100)
   b[end++] = 0x2d
   end = writeTwo(b, end, civil.month)
   b[end++] = 0x2d
-  return writeTwo(b, end, civil.day)
+  out.length = writeTwo(b, end, civil.day)
+  return civil.year <= 0
 }
 
 /** hh:mm:ss[.f] into a buffer; returns the end. */
@@ -120,47 +102,46 @@ function writeClock(b: Uint8Array, at: number, micros: number): number {
   return end
 }
 
-/** As formatDate, into a writer. */
 export function writeDate(days: number, out: ByteWriter): void {
-  out.reserve(10)
-  const end = Number.isFinite(days) ? writeDay(out.buffer, out.length, days) : -1
-  if (end < 0) out.utf8(formatDate(days))
-  else out.length = end
+  if (!Number.isFinite(days)) out.utf8(infinity(days))
+  else if (writeDay(days, out)) out.utf8(' BC')
 }
 
-/** As formatTime, into a writer. */
 export function writeTime(micros: number, out: ByteWriter): void {
   out.reserve(16)
   out.length = writeClock(out.buffer, out.length, micros)
 }
 
-/** As formatTimestamp, or formatTimestampTz when there is a zone, into a writer. */
-export function writeTimestamp(value: Micros, zone: Zone | undefined, out: ByteWriter): void {
-  if (typeof value === 'number' && Number.isFinite(value)) {
-    const offset = zone === undefined ? 0 : zone.offsetAt(Math.floor(value / 1e6) + unixEpochSeconds)
-    const local = value + offset * 1e6
-    const day = dayOf(local)
-    out.reserve(36)
-    const b = out.buffer
-    let end = writeDay(b, out.length, day)
-    if (end >= 0 && offset % 60 === 0 && Math.abs(offset) < 100 * 3600) {
-      b[end++] = 0x20
-      end = writeClock(b, end, local - day * dayMicros)
-      if (zone !== undefined) end = writeOffset(b, end, offset)
-      out.length = end
-      return
-    }
-  }
-  out.utf8(zone === undefined ? formatTimestamp(value) : formatTimestampTz(value, zone))
+/** @param isJson whether a T separates date and time, and the offset always has minutes */
+export function writeTimestamp(value: Micros, zone: Zone | undefined, out: ByteWriter, isJson = false): void {
+  if (isInfinite(value)) return void out.utf8(infinity(value))
+  const offset = zone === undefined ? 0 : zone.offsetAt(unixSecondsOf(value))
+  const local = offset === 0 ? value : shifted(value, offset)
+  const day = dayOf(local)
+  const isBc = writeDay(day, out)
+  out.u8(isJson ? 0x54 : 0x20)
+  writeTime(timeOf(local, day), out)
+  if (zone !== undefined) writeOffset(offset, isJson, out)
+  if (isBc) out.utf8(' BC')
 }
 
-/** +hh[:mm]; whole minutes and fewer than 100 hours only. */
-function writeOffset(b: Uint8Array, at: number, seconds: number): number {
-  const minutes = Math.abs(seconds) / 60
-  const hours = (minutes / 60) | 0
-  b[at] = seconds < 0 ? 0x2d : 0x2b
-  const end = writeTwo(b, at + 1, hours)
-  if (minutes === hours * 60) return end
-  b[end] = 0x3a
-  return writeTwo(b, end + 1, minutes - hours * 60)
+function writeOffset(seconds: number, alwaysMinutes: boolean, out: ByteWriter): void {
+  const size = Math.abs(seconds) | 0
+  const hours = (size / 3600) | 0
+  out.reserve(10)
+  const b = out.buffer
+  let end = out.length
+  b[end++] = seconds < 0 ? 0x2d : 0x2b
+  // POSIX zones allow offsets of up to 167 hours.
+  if (hours > 99) b[end++] = 0x30 + ((hours / 100) | 0)
+  end = writeTwo(b, end, hours % 100)
+  if (alwaysMinutes || size % 3600 !== 0) {
+    b[end++] = 0x3a
+    end = writeTwo(b, end, ((size / 60) | 0) % 60)
+  }
+  if (size % 60 !== 0) {
+    b[end++] = 0x3a
+    end = writeTwo(b, end, size % 60)
+  }
+  out.length = end
 }

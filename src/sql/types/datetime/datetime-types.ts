@@ -93,7 +93,7 @@ export class DateType extends BaseType {
   }
 
   parse(text: string, _typmod: number, context: TypeContext): number {
-    const quick = quickDate(text)
+    const quick = text.length === 10 ? quickDate(text) : Number.NaN
     if (!Number.isNaN(quick)) return quick
     return reading(text, 'date', () => {
       const parsed = parseDateTime(text, context.dateOrder)
@@ -143,9 +143,9 @@ function dayInteger(value: number): number {
   return Number.isFinite(value) ? value : value > 0 ? 0x7fffffff : -0x80000000
 }
 
-/** YYYY-MM-DD with plain years, or NaN. */
+/** Reads a leading YYYY-MM-DD with a plain year, or returns NaN. */
 function quickDate(text: string): number {
-  if (text.length !== 10 || text.charCodeAt(4) !== 0x2d || text.charCodeAt(7) !== 0x2d) return Number.NaN
+  if (text.charCodeAt(4) !== 0x2d || text.charCodeAt(7) !== 0x2d) return Number.NaN
   const year = digits(text, 0, 4)
   const month = digits(text, 5, 7)
   const day = digits(text, 8, 10)
@@ -155,12 +155,11 @@ function quickDate(text: string): number {
 }
 
 /** YYYY-MM-DD hh:mm:ss[.ffffff] of years whose microseconds are safe, or NaN. */
-function quickTimestamp(text: string): number {
-  const length = text.length
+function quickTimestamp(text: string, length = text.length): number {
   if (length < 19 || length > 26 || text.charCodeAt(13) !== 0x3a || text.charCodeAt(16) !== 0x3a) return Number.NaN
   const between = text.charCodeAt(10)
   if (between !== 0x20 && between !== 0x54) return Number.NaN
-  const day = quickDate(text.slice(0, 10))
+  const day = quickDate(text)
   const hour = digits(text, 11, 13)
   const minute = digits(text, 14, 16)
   const second = digits(text, 17, 19)
@@ -168,17 +167,23 @@ function quickTimestamp(text: string): number {
   let micros = 0
   if (length > 19) {
     if (text.charCodeAt(19) !== 0x2e) return Number.NaN
-    micros = digits(text, 20, length) * 10 ** (26 - length)
+    micros = digits(text, 20, length)
+    for (let i = length; i < 26; i++) micros *= 10
   }
   return day * dayMicros + (hour * 3600 + minute * 60 + second) * 1e6 + micros
 }
 
 /** The same followed by Z, ±hh or ±hh:mm, as drivers send it, or NaN. */
 function quickInstant(text: string): number {
-  const [zone, sign = '+', hours = 0, minutes = 0] = /Z$|([+-])(0\d|1[0-5])(?::([0-5]\d))?$/.exec(text.slice(-6)) ?? []
-  if (zone === undefined) return Number.NaN
-  const offset = (Number(hours) * 60 + Number(minutes)) * 60e6
-  return quickTimestamp(text.slice(0, -zone.length)) - (sign === '-' ? -offset : offset)
+  const { length } = text
+  if (length < 20) return Number.NaN
+  if (text[length - 1] === 'Z') return quickTimestamp(text, length - 1)
+  const hasMinutes = text[length - 3] === ':'
+  const at = length - (hasMinutes ? 6 : 3)
+  const hours = digits(text, at + 1, at + 3)
+  const minutes = hasMinutes ? digits(text, at + 4, length) : 0
+  if ((text[at] !== '+' && text[at] !== '-') || !(hours <= 15 && minutes <= 59)) return Number.NaN
+  return quickTimestamp(text, at) - (hours * 60 + minutes) * (text[at] === '-' ? -60e6 : 60e6)
 }
 
 function digits(text: string, start: number, end: number): number {

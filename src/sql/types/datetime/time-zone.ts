@@ -8,8 +8,10 @@
  * Names are IANA names in any case, or what POSIX specifies ("<+02>-02", "EST5EDT4,M3.2.0,M11.1.0": posix-zone.ts).
  * Not here: abbreviations in input (abbreviations.ts), the setting (the session's).
  */
-import { DbError, knobs, TextCache } from '../../../base/index.ts'
+
+import { DbError, knobs } from '../../../base/index.ts'
 import zoneFile from '../../catalog/data/pg_timezone_names.json' with { type: 'json' }
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import { civilOf, type Micros, unixEpochDays, unixEpochSeconds } from './calendar.ts'
 import { changesIn, type PosixZone, parsePosixZone } from './posix-zone.ts'
 import { temporal } from './temporal.ts'
@@ -229,16 +231,8 @@ function offsetLabel(offset: number): string {
   return `${offset < 0 ? '-' : '+'}${two(Math.floor(size / 3600))}${minutes === 0 ? '' : two(minutes)}`
 }
 
-const zones = new TextCache<Zone>(2000, 65_536)
-
 /** The zone of a name, or undefined. */
-export function findZone(name: string): Zone | undefined {
-  const known = zones.get(name)
-  if (known !== undefined) return known
-  const zone = openZone(name)
-  if (zone !== undefined) zones.set(name, zone)
-  return zone
-}
+export const findZone = cachedParser(openZone)
 
 function openZone(name: string): Zone | undefined {
   const lower = name.toLowerCase()

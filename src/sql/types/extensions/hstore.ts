@@ -8,13 +8,16 @@
  * Not here: its functions and operators (functions/extensions/hstore.ts).
  */
 
-import { DbError, partitionPoint } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, readI32 } from '../base-type.ts'
-import { keyText, skipKeyText } from '../key-encoding.ts'
+import { DbError } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, fieldEnd, readI32, shortData } from '../base-type.ts'
+import { skipKeyText } from '../key-encoding.ts'
+import { indexOfKey, keyOrder } from '../member-keys.ts'
+import { compareByKey, keyString } from '../scratch.ts'
 import { decodeText } from '../string/client-text.ts'
-import { compareText, decodeUtf8, utf8Length } from '../string/code-points.ts'
+import { decodeUtf8, utf8Length } from '../string/code-points.ts'
 import type { TypeContext } from '../type.ts'
+import { youngArray } from '../young-array.ts'
 
 export class Hstore {
   readonly keys: readonly string[]
@@ -28,35 +31,29 @@ export class Hstore {
 
   /** NULL is null, a key that is not there undefined. */
   get(key: string): string | null | undefined {
-    const { keys } = this
-    const low = partitionPoint(0, keys.length, (i) => compareKeys(keys[i], key) < 0)
-    return keys[low] === key ? this.values[low] : undefined
+    const at = indexOfKey(this.keys, key)
+    return at < 0 ? undefined : this.values[at]
   }
 
   /** The pairs that pass. */
   filter(passes: (key: string, value: string | null) => boolean): Hstore {
-    const kept = this.keys.flatMap((key, i) => (passes(key, this.values[i]) ? [i] : []))
-    return new Hstore(
-      kept.map((i) => this.keys[i]),
-      kept.map((i) => this.values[i]),
-    )
+    const keys: string[] = []
+    const values: (string | null)[] = []
+    for (let i = 0; i < this.keys.length; i++) {
+      if (!passes(this.keys[i], this.values[i])) continue
+      keys.push(this.keys[i])
+      values.push(this.values[i])
+    }
+    return new Hstore(keys, values)
   }
-}
-
-function compareKeys(a: string, b: string): number {
-  return utf8Length(a) - utf8Length(b) || compareText(a, b)
 }
 
 /** Of a key that is there twice the first counts. */
 export function hstoreOf(keys: readonly string[], values: readonly (string | null)[]): Hstore {
-  const found = new Map<string, string | null>()
-  keys.forEach((key, i) => {
-    if (!found.has(key)) found.set(key, values[i])
-  })
-  const ordered = [...found.keys()].sort(compareKeys)
+  const order = keyOrder(keys, 'first')
   return new Hstore(
-    ordered,
-    ordered.map((key) => found.get(key)!),
+    order.map((i) => keys[i]),
+    order.map((i) => values[i]),
   )
 }
 
@@ -162,54 +159,39 @@ export class HstoreType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Hstore {
-    let at = start
-    const number = (): number => {
-      if (end - at < 4) throw new DbError('protocol_violation', 'insufficient data left in message')
-      at += 4
-      return readI32(bytes, at - 4)
+    if (end - start < 4) throw shortData()
+    const count = Math.max(readI32(bytes, start), 0)
+    const keys = youngArray<string>(Math.min(count, (end - start) >> 3))
+    const values = youngArray<string | null>(keys.length)
+    for (let i = 0, at = start + 4; i < 2 * count; i++) {
+      const isNull = end - at >= 4 && readI32(bytes, at) < 0
+      if (isNull && i % 2 === 0) throw new DbError('null_value_not_allowed', 'null value not allowed for hstore key')
+      const next = isNull ? at + 4 : fieldEnd(bytes, at, end)
+      const text = isNull ? null : client ? decodeText(bytes, at + 4, next) : decodeUtf8(bytes, at + 4, next)
+      if (i % 2 === 0) keys[i >> 1] = text!
+      else values[i >> 1] = text
+      at = next
     }
-    const text = (length: number): string => {
-      if (length < 0 || length > end - at) throw new DbError('protocol_violation', 'insufficient data left in message')
-      at += length
-      return (client ? decodeText : decodeUtf8)(bytes, at - length, at)
-    }
-    const count = number()
-    const keys: string[] = []
-    const values: (string | null)[] = []
-    for (let i = 0; i < count; i++) {
-      const keyLength = number()
-      if (keyLength < 0) throw new DbError('null_value_not_allowed', 'null value not allowed for hstore key')
-      keys.push(text(keyLength))
-      const length = number()
-      values.push(length < 0 ? null : text(length))
-    }
-    const isOrdered = keys.every((key, i) => i === 0 || compareKeys(keys[i - 1], key) < 0)
-    return isOrdered ? new Hstore(keys, values) : hstoreOf(keys, values)
+    return client === undefined ? new Hstore(keys, values) : hstoreOf(keys, values)
   }
 
   override compare(a: Hstore, b: Hstore): number {
-    return Buffer.compare(this.#keyBytes(a), this.#keyBytes(b))
+    return compareByKey(this, a, b)
   }
 
   override key(value: Hstore): string {
-    return this.#keyBytes(value).toString('latin1')
-  }
-
-  #keyBytes(value: Hstore): Buffer {
-    const out = new ByteWriter(64)
-    this.encodeKey(value, out)
-    return out.bytes
+    return keyString(this, value)
   }
 
   override encodeKey(value: Hstore, out: ByteWriter): void {
     const texts = textsOf(value)
-    keyText(texts.join(''), out)
-    out.u32(texts.length)
     let end = 0
-    for (const text of texts) {
-      end += utf8Length(text ?? '')
-      out.u32(end)
-      out.u8(text === null ? 1 : 0)
+    const ends = texts.map((text) => (end += text === null ? 0 : out.utf8(text)))
+    out.u8(0)
+    out.u32(texts.length)
+    for (let i = 0; i < texts.length; i++) {
+      out.u32(ends[i])
+      out.u8(texts[i] === null ? 1 : 0)
     }
   }
 
@@ -221,5 +203,7 @@ export class HstoreType extends BaseType {
 
 /** Keys and values in turns. */
 export function textsOf({ keys, values }: Hstore): (string | null)[] {
-  return keys.flatMap((key, i) => [key, values[i]])
+  const texts: (string | null)[] = []
+  for (let i = 0; i < keys.length; i++) texts.push(keys[i], values[i])
+  return texts
 }

@@ -3,12 +3,14 @@
  *
  * A value is its canonical text. The stored and binary form is the version byte 1, then that text in UTF-8.
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, invalidBinary } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
+import { utf8Bytes } from '../scratch.ts'
 import { decodeText } from '../string/client-text.ts'
-import { compareText } from '../string/code-points.ts'
+import { compareText, decodeUtf8, splitAt } from '../string/code-points.ts'
 import type { TypeContext } from '../type.ts'
 
 export const maxLabels = 65_535
@@ -16,6 +18,7 @@ const maxLabelLength = 1000
 const maxDepth = 200
 const label = String.raw`[\p{L}\p{N}_-]+`
 const wholeLabel = new RegExp(`^${label}$`, 'u')
+const wholePath = new RegExp(`^${label}(?:[.]${label})*$`, 'u')
 const flaggedLabel = new RegExp(`^(${label})([@*%]*)$`, 'u')
 
 /** A label with its modifiers: @ ignores case, * matches a prefix, and % matches words between underscores. */
@@ -46,9 +49,10 @@ function syntaxError(type: string, near: string): DbError {
   )
 }
 
-export const labelsOf = (path: string): string[] => (path === '' ? [] : path.split('.'))
+export const labelsOf = (path: string): string[] => (path === '' ? [] : splitAt(path, '.'))
 
 export function checkedPath(text: string): string {
+  if (text.length <= maxLabelLength && wholePath.test(text)) return text
   const labels = labelsOf(text)
   if (labels.length > maxLabels)
     throw new DbError(
@@ -137,7 +141,13 @@ const canonicalForms: Readonly<Record<string, (text: string) => string>> = {
 
 /** Paths compare label by label, so the separator must sort before every character. */
 const sortable = (path: string): string => path.replaceAll('.', '\x01')
-export const comparePaths = (a: string, b: string): number => compareText(sortable(a), sortable(b))
+
+export function comparePaths(a: string, b: string): number {
+  let at = 0
+  while (at < a.length && at < b.length && a.charCodeAt(at) === b.charCodeAt(at)) at++
+  if (at === a.length || at === b.length) return a.length - b.length
+  return a[at] === '.' ? -1 : b[at] === '.' ? 1 : compareText(a, b)
+}
 
 export class LtreeType extends BaseType {
   override get ordered(): boolean {
@@ -159,8 +169,7 @@ export class LtreeType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): string {
     if (start === end || bytes[start] !== 1) throw invalidBinary(this.name)
-    const text = decodeText(bytes, start + 1, end)
-    return client === undefined ? text : this.parse(text)
+    return client === undefined ? decodeUtf8(bytes, start + 1, end) : this.parse(decodeText(bytes, start + 1, end))
   }
 
   override compare(a: string, b: string): number {
@@ -172,7 +181,7 @@ export class LtreeType extends BaseType {
   }
 
   override encodeKey(value: string, out: ByteWriter): void {
-    keyBytes(Buffer.from(sortable(value)), out)
+    keyBytes(utf8Bytes(sortable(value)), out)
   }
 
   override skipKey(bytes: Uint8Array, start: number): number {

@@ -5,7 +5,7 @@
  * Not here: the document's form in memory (jsonb.ts).
  */
 import { DbError, reserve, withEffort } from '../../../base/index.ts'
-import { type Numeric, parseNumeric } from '../number/numeric.ts'
+import { parseNumeric } from '../number/numeric.ts'
 import { type Jsonb, jsonNull, objectOf } from './jsonb.ts'
 
 /** Deepest nesting: what reading, comparing and writing by recursion take with room to spare on a default stack. */
@@ -14,7 +14,9 @@ const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 /** What PostgreSQL takes for one token: a number with what is stuck to it, a word, or any one character. */
 const tokenPattern =
   /(?:-|(?=[0-9]))(?:0|[1-9]\d*|)(?:\.\d*)?(?:[eE][+-]?\d*)?[A-Za-z0-9_\u0080-\uffff]*|[A-Za-z0-9_\u0080-\uffff]+/y
-const plainText = /[^"\\\u0000-\u001f]*/y
+
+/** Whether a character, or NaN at the end of the text, certainly ends a token. */
+const endsToken = (c: number): boolean => c === 0x2c || c === 0x7d || c === 0x5d || !(c > 0x20)
 
 /** The memory of a parsed value, or of an escape in a string. */
 const valueBytes = 64
@@ -39,10 +41,9 @@ class JsonReader {
 
   #blanks(): void {
     const text = this.#text
-    for (;;) {
+    for (; this.#at < text.length; this.#at++) {
       const c = text.charCodeAt(this.#at)
       if (c !== 0x20 && c !== 0x0a && c !== 0x0d && c !== 0x09) return
-      this.#at++
     }
   }
 
@@ -68,20 +69,26 @@ class JsonReader {
   }
 
   #word(word: string, value: Jsonb, expected: string): Jsonb {
-    tokenPattern.lastIndex = this.#at
-    if (tokenPattern.exec(this.#text)?.[0] !== word) throw this.#unexpected(expected)
+    const isWhole = this.#text.startsWith(word, this.#at) && endsToken(this.#text.charCodeAt(this.#at + word.length))
+    if (!isWhole && this.#token() !== word) throw this.#unexpected(expected)
     this.#at += word.length
     return value
   }
 
-  #number(expected: string): Numeric {
-    numberPattern.lastIndex = this.#at
-    const match = numberPattern.exec(this.#text)
-    if (match === null) throw this.#unexpected(expected)
+  #token(): string | undefined {
     tokenPattern.lastIndex = this.#at
-    if (tokenPattern.exec(this.#text)?.[0] !== match[0]) throw this.#unexpected(expected)
-    this.#at += match[0].length
-    return this.#build ? parseNumeric(match[0])! : (undefined as unknown as Numeric)
+    return tokenPattern.exec(this.#text)?.[0]
+  }
+
+  #number(expected: string): Jsonb {
+    const text = this.#text
+    const start = this.#at
+    numberPattern.lastIndex = start
+    if (!numberPattern.test(text)) throw this.#unexpected(expected)
+    const end = numberPattern.lastIndex
+    if (!endsToken(text.charCodeAt(end)) && this.#token()?.length !== end - start) throw this.#unexpected(expected)
+    this.#at = end
+    return this.#build ? parseNumeric(text.slice(start, end))! : ''
   }
 
   #enter(): void {
@@ -150,10 +157,11 @@ class JsonReader {
     let value = ''
     this.#at++
     for (;;) {
-      plainText.lastIndex = this.#at
-      const run = plainText.exec(text)![0]
-      this.#at += run.length
-      value += run
+      let end = this.#at
+      for (let code = text.charCodeAt(end); code >= 0x20 && code !== 0x22 && code !== 0x5c; )
+        code = text.charCodeAt(++end)
+      if (this.#build) value += text.slice(this.#at, end)
+      this.#at = end
       const c = text[this.#at]
       if (c === '"') {
         this.#at++

@@ -11,11 +11,14 @@
  * Order (btree): Object > Array > Boolean > Number > String > Null; containers with more members are greater.
  * Not here: text to value (json-parser.ts), operators (functions/jsonb*.ts), paths (functions/jsonpath*.ts).
  */
-import { ByteWriter } from '../../../encoding/index.ts'
+
+import type { ByteWriter } from '../../../encoding/index.ts'
 import { keyText } from '../key-encoding.ts'
+import { compareKeys, indexOfKey, keyOrder } from '../member-keys.ts'
 import { compareNumeric, formatNumeric, Numeric } from '../number/numeric.ts'
 import { NumericType } from '../number/numeric-type.ts'
-import { compareText, utf8Length } from '../string/code-points.ts'
+import { keyString } from '../scratch.ts'
+import { compareText } from '../string/code-points.ts'
 
 export class JsonNull {
   toString(): string {
@@ -25,12 +28,6 @@ export class JsonNull {
 export const jsonNull = new JsonNull()
 
 export type Jsonb = JsonNull | boolean | string | Numeric | Jsonb[] | JsonObject
-
-/** The order of keys in an object. */
-export function compareKeys(a: string, b: string): number {
-  if (a === b) return 0
-  return utf8Length(a) - utf8Length(b) || compareText(a, b)
-}
 
 export class JsonObject {
   protected decodedKeys: readonly string[]
@@ -57,23 +54,19 @@ export class JsonObject {
 
   /** The position of a key, or -1. */
   indexOf(key: string): number {
-    const { keys } = this
-    if (keys.length <= 8) return keys.indexOf(key)
-    let low = 0
-    let high = keys.length - 1
-    while (low <= high) {
-      const middle = (low + high) >> 1
-      const order = compareKeys(keys[middle], key)
-      if (order === 0) return middle
-      if (order < 0) low = middle + 1
-      else high = middle - 1
-    }
-    return -1
+    return indexOfKey(this.keys, key)
   }
 
   get(key: string): Jsonb | undefined {
     const index = this.indexOf(key)
     return index < 0 ? undefined : this.values[index]
+  }
+
+  format(): string {
+    const { keys, values } = this
+    let text = '{'
+    for (let i = 0; i < keys.length; i++) text += `${i > 0 ? ', ' : ''}${quoteJson(keys[i])}: ${formatJsonb(values[i])}`
+    return `${text}}`
   }
 }
 
@@ -82,12 +75,10 @@ export function objectOf(keys: readonly string[], values: readonly Jsonb[]): Jso
   let ordered = true
   for (let i = 1; i < keys.length && ordered; i++) ordered = compareKeys(keys[i - 1], keys[i]) < 0
   if (ordered) return new JsonObject(keys, values)
-  const last = new Map<string, Jsonb>()
-  for (let i = 0; i < keys.length; i++) last.set(keys[i], values[i])
-  const sorted = [...last.keys()].sort(compareKeys)
+  const order = keyOrder(keys, 'last')
   return new JsonObject(
-    sorted,
-    sorted.map((key) => last.get(key)!),
+    order.map((i) => keys[i]),
+    order.map((i) => values[i]),
   )
 }
 
@@ -114,14 +105,7 @@ export function formatJsonb(value: Jsonb): string {
     for (let i = 0; i < value.length; i++) text += (i > 0 ? ', ' : '') + formatJsonb(value[i])
     return `${text}]`
   }
-  if (value instanceof JsonObject) {
-    let text = '{'
-    for (let i = 0; i < value.keys.length; i++) {
-      text += `${i > 0 ? ', ' : ''}${quoteJson(value.keys[i])}: ${formatJsonb(value.values[i])}`
-    }
-    return `${text}}`
-  }
-  return 'null'
+  return value instanceof JsonObject ? value.format() : 'null'
 }
 
 /** jsonb_pretty: four blanks a level. */
@@ -141,8 +125,16 @@ export function formatPretty(value: Jsonb, indent = ''): string {
   return formatJsonb(value)
 }
 
+/** Estimate: up to this length, looking for a character to escape is faster than a native call. */
+const maxScannedLength = 24
+
 export function quoteJson(text: string): string {
-  return JSON.stringify(text)
+  if (text.length > maxScannedLength) return JSON.stringify(text)
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i)
+    if (code < 0x20 || code === 0x22 || code === 0x5c || code >= 0xd800) return JSON.stringify(text)
+  }
+  return `"${text}"`
 }
 
 const rank: Record<JsonKind, number> = { null: 0, string: 1, number: 2, boolean: 3, array: 4, object: 5 }
@@ -236,11 +228,11 @@ export function encodeJsonbKey(value: Jsonb, out: ByteWriter, top = true): void 
   }
 }
 
+const jsonbKeys = { encodeKey: encodeJsonbKey }
+
 /** The same text for equal documents. */
 export function jsonbKey(value: Jsonb): string {
-  const writer = new ByteWriter(64)
-  encodeJsonbKey(value, writer)
-  return writer.bytes.toString('latin1')
+  return keyString(jsonbKeys, value)
 }
 
 /** The end of a jsonb key. */

@@ -6,9 +6,11 @@
  *
  * The offsets follow the members, so a value is written in one pass. The tag gives their width.
  */
+
 import { knobs, reserve, withEffort } from '../../../base/index.ts'
 import { type ByteWriter, copyBytes } from '../../../encoding/index.ts'
 import { formatNumeric, Numeric, parseNumeric } from '../number/numeric.ts'
+import { scratch, takeText } from '../scratch.ts'
 import { decodeUtf8 } from '../string/code-points.ts'
 import { youngArray } from '../young-array.ts'
 import { formatJsonb, type Jsonb, JsonObject, jsonNull, quoteJson } from './jsonb.ts'
@@ -113,6 +115,12 @@ export class StoredObject extends JsonObject {
     const count = memberCount(bytes, start, end)
     const from = memberStart(bytes, start, end, count, 2 * i + 1)
     return valueAt(bytes, from, memberStart(bytes, start, end, count, 2 * i + 2))
+  }
+
+  override format(): string {
+    const out = scratch()
+    writeText(this.bytes, this.start, this.end, out)
+    return takeText(out)
   }
 
   /**

@@ -6,7 +6,7 @@
  */
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, expectLength, invalidSyntax, type TypeFacts } from '../base-type.ts'
+import { BaseType, expectLength, invalidSyntax, readF32, readF64, type TypeFacts } from '../base-type.ts'
 import { keyFloat64 } from '../key-encoding.ts'
 import type { TypeContext } from '../type.ts'
 
@@ -147,8 +147,7 @@ export class FloatType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number): number {
     expectLength(start, end, this.#single ? 4 : 8)
-    const view = new DataView(bytes.buffer, bytes.byteOffset)
-    return this.#single ? view.getFloat32(start) : view.getFloat64(start)
+    return this.#single ? readF32(bytes, start) : readF64(bytes, start)
   }
 
   override compare(a: number, b: number): number {

@@ -16,6 +16,7 @@ import {
   big,
   bigAt,
   compareNumeric,
+  digitCount,
   digitsOf,
   divideAt,
   divideRounded,
@@ -54,19 +55,19 @@ function clampScale(scale: number): number {
 /** Integer square root, rounded down (Newton). */
 function integerRoot(n: bigint): bigint {
   if (n < 2n) return n
-  let x = 1n << BigInt((n.toString(2).length + 1) >> 1)
-  for (;;) {
-    const next = (x + n / x) >> 1n
-    if (next >= x) return x
-    x = next
-  }
+  const estimate = Math.sqrt(Number(n))
+  let x = Number.isFinite(estimate) ? BigInt(Math.ceil(estimate)) : 1n << BigInt(2 * n.toString(16).length)
+  // After one step from any estimate, x is not below the root.
+  do x = (x + n / x) >> 1n
+  while (x * x > n)
+  return x
 }
 
 /** The root rounded to a scale. */
 export function squareRootAt(a: Numeric, scale: number): Numeric {
   const shift = 2 * (scale + 1) - a.scale
   const radicand = shift >= 0 ? big(a) * pow10(shift) : big(a) / pow10(-shift)
-  return numericOf(divideRounded(integerRoot(radicand), 10n), scale)
+  return numericOf((integerRoot(radicand) + 5n) / 10n, scale)
 }
 
 export function squareRoot(a: Numeric): Numeric {
@@ -104,12 +105,32 @@ function prepareConstants(digits: number): void {
   ln10 = 46n * a + 34n * b + 20n * c
 }
 
+/** Sums the series for |z| < 0.2 at the scale `digits`. Terms that are small enough are summed as doubles. */
+function artanh(z: bigint, unit: bigint, digits: number): bigint {
+  const bits = BigInt(4 * digits)
+  /** In binary fixed point, so that a shift replaces a division. */
+  const square = ((z * z) << bits) / (unit * unit)
+  let power = z < 0n ? -z : z
+  let sum = power
+  let k = 3
+  for (; power > 0x20_0000_0000_0000n; k += 2) {
+    charge(digits)
+    power = (power * square) >> bits
+    sum += power / BigInt(k)
+  }
+  const factor = Number((square << 64n) >> bits) / 2 ** 64
+  let tail = 0
+  for (let term = Number(power) * factor; term > 0.01; term *= factor, k += 2) tail += term / k
+  sum += BigInt(Math.round(tail))
+  return z < 0n ? -sum : sum
+}
+
 /** ln of a positive value, × 10^digits. */
 function lnFixed(a: Numeric, digits: number): bigint {
   const work = digits + 12 + String(digits).length
   prepareConstants(work)
   const unit = pow10(work)
-  const length = digitsOf(a).length
+  const length = digitCount(a)
   const exponent = length - a.scale
   // d in [0.1, 1), at the scale `work`; doubled until it is near 1.
   let d = length <= work ? big(a) * pow10(work - length) : big(a) / pow10(length - work)
@@ -119,15 +140,7 @@ function lnFixed(a: Numeric, digits: number): bigint {
     d <<= 1n
     doublings++
   }
-  const z = ((d - unit) * unit) / (d + unit)
-  const square = (z * z) / unit
-  let power = z
-  let sum = z
-  for (let k = 3n; power !== 0n; k += 2n) {
-    charge(work)
-    power = (power * square) / unit
-    sum += power / k
-  }
+  const sum = artanh(((d - unit) * unit) / (d + unit), unit, work)
   const scaled = (constant: bigint) => constant / pow10(constantDigits - work)
   const total = 2n * sum - doublings * scaled(ln2) + BigInt(exponent) * scaled(ln10)
   return divideRounded(total, pow10(work - digits))
@@ -170,6 +183,7 @@ const tenth = new Numeric(1, 1)
 
 /** log10 |a| as a double, also for values beyond the range of doubles. */
 function log10Of(a: Numeric): number {
+  if (typeof a.coefficient === 'number') return Math.log10(Math.abs(a.coefficient)) - a.scale
   const digits = digitsOf(a)
   return Math.log10(Number(digits.slice(0, 17))) + Math.max(digits.length - 17, 0) - a.scale
 }
@@ -182,7 +196,7 @@ function lnWeight(a: Numeric): number {
   const distance = subtract(a, numericOne)
   if (distance.coefficient === 0) return 0
   if (compareNumeric(signOf(distance) < 0 ? negate(distance) : distance, tenth) <= 0) {
-    return digitsOf(distance).length - distance.scale - 1
+    return digitCount(distance) - distance.scale - 1
   }
   const leading = truncate(a, Math.min(a.scale, 4 - 4 * leadingGroup(a).weight))
   return Math.trunc(Math.log10(Math.abs(log10Of(leading) * Math.LN10)))
@@ -290,7 +304,7 @@ function powerBySquaring(base: Numeric, n: number, scale: number, significant: n
   }
   if (n < 0) return divideAtAnyScale(result, scale)
   const final = result.scale >= 0 ? result : numericOf(big(result) * pow10(-result.scale), 0)
-  if (digitsOf(final).length - final.scale > 131072) throw numericOverflow()
+  if (digitCount(final) - final.scale > 131072) throw numericOverflow()
   return round(final, scale)
 }
 
@@ -300,7 +314,7 @@ function raw(a: Numeric, b: Numeric): Numeric {
 }
 
 function shorten(a: Numeric, keep: number): Numeric {
-  const extra = digitsOf(a).length - keep
+  const extra = digitCount(a) - keep
   return extra <= 0 ? a : numericOf(divideRounded(big(a), pow10(extra)), a.scale - extra)
 }
 

@@ -13,7 +13,9 @@ import { charge, DbError } from '../../../base/index.ts'
 
 const safe = Number.MAX_SAFE_INTEGER
 const bigSafe = BigInt(safe)
-const small10 = Array.from({ length: 16 }, (_, i) => 10 ** i)
+const leastBigSafe = -bigSafe
+/** The powers of ten that a double holds exactly. */
+const small10 = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`))
 const big10: bigint[] = [1n]
 
 /** Most digits before and after the decimal point, as in PostgreSQL's storage format. */
@@ -62,7 +64,7 @@ export function divisionByZero(): DbError {
 /** From any integer and a scale. */
 export function numericOf(coefficient: number | bigint, scale: number): Numeric {
   if (typeof coefficient === 'number') return new Numeric(coefficient + 0, scale)
-  if (coefficient <= bigSafe && coefficient >= -bigSafe) return new Numeric(Number(coefficient), scale)
+  if (coefficient <= bigSafe && coefficient >= leastBigSafe) return new Numeric(Number(coefficient), scale)
   return new Numeric(coefficient, scale)
 }
 
@@ -164,21 +166,28 @@ export function multiply(a: Numeric, b: Numeric): Numeric {
 
 /** Quotient of integers, rounded half away from zero. */
 export function divideRounded(numerator: bigint, denominator: bigint): bigint {
-  const quotient = numerator / denominator
-  const rest = numerator - quotient * denominator
-  const twice = 2n * (rest < 0n ? -rest : rest)
-  if (twice < (denominator < 0n ? -denominator : denominator)) return quotient
-  return numerator < 0n === denominator < 0n ? quotient + 1n : quotient - 1n
+  const half = denominator / 2n
+  return (numerator < 0n === denominator < 0n ? numerator + half : numerator - half) / denominator
 }
 
 /** Weight in base-10000 digits and the first such digit, as PostgreSQL's variable-length format has them. */
 export function leadingGroup(a: Numeric): { weight: number; first: number } {
   if (a.coefficient === 0) return { weight: 0, first: 0 }
-  const digits = digitsOf(a)
-  const exponent = digits.length - a.scale
-  const weight = Math.ceil(exponent / 4) - 1
-  const take = exponent - weight * 4
-  return { weight, first: Number(digits.slice(0, take).padEnd(take, '0')) }
+  const length = digitCount(a)
+  const weight = Math.ceil((length - a.scale) / 4) - 1
+  const take = length - a.scale - weight * 4
+  if (typeof a.coefficient === 'bigint') return { weight, first: Number(digitsOf(a).slice(0, take)) }
+  const size = Math.abs(a.coefficient)
+  return { weight, first: take > length ? size * small10[take - length] : Math.floor(size / small10[length - take]) }
+}
+
+/** The length of `digitsOf`; finite values only. */
+export function digitCount(a: Numeric): number {
+  if (typeof a.coefficient === 'bigint') return digitsOf(a).length
+  const size = Math.abs(a.coefficient)
+  let count = 1
+  while (size >= small10[count]) count++
+  return count
 }
 
 /** Decimal digits of the coefficient, without sign. */
@@ -251,12 +260,11 @@ export function round(a: Numeric, scale: number): Numeric {
   const c = a.coefficient
   if (typeof c === 'number' && drop <= 15) {
     const unit = small10[drop]
-    const rest = c % unit
-    let value = (c - rest) / unit
-    if (Math.abs(rest) * 2 >= unit) value += c < 0 ? -1 : 1
+    let value = Math.trunc(c / unit)
+    if (Math.abs(c - value * unit) * 2 >= unit) value += c < 0 ? -1 : 1
     return shiftBack(value + 0, scale)
   }
-  if (drop > digitsOf(a).length) return new Numeric(0, Math.max(scale, 0))
+  if (drop > 30 && drop > digitCount(a)) return new Numeric(0, Math.max(scale, 0))
   return shiftBack(divideRounded(big(a), pow10(drop)), scale)
 }
 
@@ -265,8 +273,8 @@ export function truncate(a: Numeric, scale: number): Numeric {
   if (scale >= a.scale) return rescaleUp(a, scale)
   const drop = a.scale - scale
   const c = a.coefficient
-  if (typeof c === 'number' && drop <= 15) return shiftBack((c - (c % small10[drop])) / small10[drop] + 0, scale)
-  if (drop > digitsOf(a).length) return new Numeric(0, Math.max(scale, 0))
+  if (typeof c === 'number' && drop <= 15) return shiftBack(Math.trunc(c / small10[drop]) + 0, scale)
+  if (drop > 30 && drop > digitCount(a)) return new Numeric(0, Math.max(scale, 0))
   return shiftBack(big(a) / pow10(drop), scale)
 }
 
@@ -296,16 +304,24 @@ export function floor(a: Numeric): Numeric {
 export function trimScale(a: Numeric): Numeric {
   if (!isFiniteNumeric(a) || a.scale === 0) return a
   if (a.coefficient === 0) return numericZero
-  if (typeof a.coefficient === 'number' && a.coefficient % 10 !== 0) return a
+  if (typeof a.coefficient === 'number') {
+    let { coefficient, scale } = a as { coefficient: number; scale: number }
+    for (; scale > 0 && Math.trunc(coefficient / 10) * 10 === coefficient; scale--) coefficient /= 10
+    return scale === a.scale ? a : new Numeric(coefficient, scale)
+  }
   const zeros = Math.min(a.scale, /0*$/.exec(digitsOf(a))![0].length)
   return zeros === 0 ? a : truncate(a, a.scale - zeros)
 }
 
+/** Has fewer than `maxIntegerDigits` digits. */
+const huge = 1n << 400_000n
+const minusHuge = -huge
+
 /** Raises numeric_value_out_of_range when the value has more integer digits than numeric can hold. */
 export function checked(a: Numeric): Numeric {
-  if (typeof a.coefficient === 'bigint' && a.coefficient.toString(16).length > 100_000) {
-    if (digitsOf(a).length - a.scale > maxIntegerDigits) throw numericOverflow()
-  }
+  const c = a.coefficient
+  if (typeof c === 'bigint' && (c > huge || c < minusHuge) && digitCount(a) - a.scale > maxIntegerDigits)
+    throw numericOverflow()
   return a
 }
 
@@ -379,18 +395,25 @@ export function formatNumeric(a: Numeric): string {
 /** The nearest double. */
 export function toFloat(a: Numeric): number {
   const c = a.coefficient
-  if (typeof c === 'number' && a.scale <= 22) return a.scale === 0 ? c : c / 10 ** a.scale
+  if (typeof c === 'number' && a.scale <= 22) return a.scale === 0 ? c : c / small10[a.scale]
   return Number(formatNumeric(a))
 }
 
 /** As PostgreSQL casts floats: through 15 (float8) or 6 (float4) significant digits. */
 export function fromFloat(value: number, significant: number): Numeric {
   if (!Number.isFinite(value)) return new Numeric(value, 0)
-  if (Number.isInteger(value) && Math.abs(value) < 10 ** significant) return new Numeric(value + 0, 0)
+  if (Number.isInteger(value) && Math.abs(value) < small10[significant]) return new Numeric(value + 0, 0)
   const exponential = value.toExponential(significant - 1)
   const at = exponential.indexOf('e')
-  const mantissa = exponential.slice(0, at).replace(/\.?0+$/, '')
-  return parseNumeric(mantissa + exponential.slice(at))!
+  const scale = significant - 1 - Number(exponential.slice(at + 1))
+  let digits: number | bigint = 0
+  if (significant > 15) digits = BigInt(exponential.slice(0, at).replace('.', ''))
+  else {
+    for (let i = value < 0 ? 1 : 0; i < at; i++)
+      if (exponential[i] !== '.') digits = digits * 10 + (exponential.charCodeAt(i) - 0x30)
+    if (value < 0) digits = -digits
+  }
+  return trimScale(shiftBack(digits, scale))
 }
 
 /** The value rounded to an integer, canonical; finite values only. */

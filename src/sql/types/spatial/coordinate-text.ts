@@ -5,6 +5,9 @@ import type { Geometry } from './geometry.ts'
 export function formatCoordinate(value: number, digits: number): string {
   if (value === 0 || !Number.isFinite(value)) return String(value)
   const size = Math.abs(value)
+  const shortest = String(value)
+  const point = shortest.indexOf('.')
+  if (size >= 1e-6 && size < 1e15 && (point < 0 || shortest.length - point - 1 <= digits)) return shortest
   const [mantissa, exponent] = size.toExponential().split('e')
   const plain = size > 1e-8 && size < 1e15
   const rounded = shifted(mantissa.replace('.', ''), plain ? Number(exponent) : 0, Math.max(0, digits))

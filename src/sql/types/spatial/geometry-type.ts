@@ -3,12 +3,14 @@
  *
  *   typmod   SRID << 8 │ type code << 2 │ Z << 1 │ M, as PostGIS's clients expect; an SRID or type code of 0 means any
  */
-import { DbError } from '../../../base/index.ts'
+
+import { compareBytes, DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
 import { geographyOid } from '../oids.ts'
-import { parseHex } from '../string/bytea.ts'
+import { formatHex, parseHex } from '../string/bytea.ts'
+import { decodeLatin1 } from '../string/code-points.ts'
 import type { TypeContext } from '../type.ts'
 import { parseGeoJson } from './geojson.ts'
 import { checkedSrid, dimensionSuffixes, type Geometry, invalidGeometry, kindNames, wgs84 } from './geometry.ts'
@@ -82,7 +84,7 @@ export class GeometryType extends BaseType {
   }
 
   format(value: Geometry): string {
-    return wkbOf(value).toString('hex').toUpperCase()
+    return formatHex(wkbOf(value)).toUpperCase()
   }
 
   encode(value: Geometry, out: ByteWriter): void {
@@ -130,11 +132,11 @@ export class GeometryType extends BaseType {
   }
 
   override compare(a: Geometry, b: Geometry): number {
-    return wkbOf(a).compare(wkbOf(b))
+    return compareBytes(wkbOf(a), wkbOf(b))
   }
 
   override key(value: Geometry): string {
-    return wkbOf(value).toString('latin1')
+    return decodeLatin1(wkbOf(value))
   }
 
   override encodeKey(value: Geometry, out: ByteWriter): void {

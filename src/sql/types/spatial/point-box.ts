@@ -5,7 +5,7 @@
  *   binary   x f64 │ y f64       the same corners as two points
  */
 import type { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, expectLength, invalidSyntax, type TypeFacts } from '../base-type.ts'
+import { BaseType, expectLength, invalidSyntax, readF64, type TypeFacts } from '../base-type.ts'
 import { keyFloat64 } from '../key-encoding.ts'
 import { compareFloat, formatFloat8, parseFloatText } from '../number/floats.ts'
 import type { TypeContext } from '../type.ts'
@@ -17,9 +17,9 @@ export function pointAt(x: number, y: number): Box {
 
 /** Takes any two opposite corners. NaN counts as the greatest coordinate. */
 export function boxOf(x1: number, y1: number, x2: number, y2: number): Box {
-  const [minX, maxX] = compareFloat(x1, x2) < 0 ? [x1, x2] : [x2, x1]
-  const [minY, maxY] = compareFloat(y1, y2) < 0 ? [y1, y2] : [y2, y1]
-  return { minX, minY, maxX, maxY }
+  const keepsX = compareFloat(x1, x2) < 0
+  const keepsY = compareFloat(y1, y2) < 0
+  return { minX: keepsX ? x1 : x2, minY: keepsY ? y1 : y2, maxX: keepsX ? x2 : x1, maxY: keepsY ? y2 : y1 }
 }
 
 /** Subscripts 0 and 1 give a point's coordinates, and a box's upper right and lower left corners. */
@@ -72,9 +72,9 @@ export class PointOrBoxType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number): Box {
     expectLength(start, end, this.length)
-    const view = new DataView(bytes.buffer, bytes.byteOffset + start, this.length)
-    if (!this.#isBox) return pointAt(view.getFloat64(0), view.getFloat64(8))
-    return boxOf(view.getFloat64(0), view.getFloat64(8), view.getFloat64(16), view.getFloat64(24))
+    const x = readF64(bytes, start)
+    const y = readF64(bytes, start + 8)
+    return this.#isBox ? boxOf(x, y, readF64(bytes, start + 16), readF64(bytes, start + 24)) : pointAt(x, y)
   }
 
   override key(value: Box): string {

@@ -7,8 +7,10 @@
  *
  * Bits 31 and 30 of the type add z and m to each point. ISO WKB adds 1000 and 2000 to the type instead.
  */
+
 import { DbError } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { scratch, takeBytes } from '../scratch.ts'
 import {
   checkedSrid,
   extraCount,
@@ -35,18 +37,22 @@ function malformed(cause: string): DbError {
 }
 
 class WkbReader {
-  readonly #view: DataView
+  readonly #bytes: Uint8Array
+  readonly #start: number
+  readonly #length: number
   readonly #budget = new GeometryBudget()
   #at = 0
   #little = true
 
   constructor(bytes: Uint8Array, start: number, end: number) {
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset + start, end - start)
+    this.#bytes = bytes
+    this.#start = start
+    this.#length = end - start
   }
 
   read(): Geometry {
     const geometry = this.#geometry(0)
-    const extra = this.#view.byteLength - this.#at
+    const extra = this.#length - this.#at
     if (extra > 0) throw malformed(`${extra} bytes follow the geometry`)
     return geometry
   }
@@ -54,7 +60,7 @@ class WkbReader {
   /** @param multi the parent is a multi-geometry, whose members cannot nest further */
   #geometry(depth: number, multi = false): Geometry {
     this.#budget.addPart(depth)
-    const order = this.#view.getUint8(this.#advance(1))
+    const order = this.#bytes[this.#advance(1)]
     if (order > 1) throw malformed(`the byte order mark is ${order}`)
     this.#little = order === 1
     const type = this.#u32()
@@ -83,20 +89,20 @@ class WkbReader {
     const xy: number[] = []
     const zm: number[] = []
     for (let i = 0; i < count * width; i++)
-      (i % width < 2 ? xy : zm).push(this.#view.getFloat64(start + 8 * i, this.#little))
+      (i % width < 2 ? xy : zm).push(viewOf(this.#bytes, start + 8 * i, 8).getFloat64(0, this.#little))
     const isEmpty = kind === Kind.point && xy.every(Number.isNaN)
     return fromCoordinates(kind, isEmpty ? none : xy, srid, dimensions, isEmpty ? none : zm)
   }
 
   #u32(): number {
-    return this.#view.getUint32(this.#advance(4), this.#little)
+    return viewOf(this.#bytes, this.#advance(4), 4).getUint32(0, this.#little)
   }
 
   #advance(count: number): number {
     const start = this.#at
-    if (start + count > this.#view.byteLength) throw malformed(`the data ends after ${this.#view.byteLength} bytes`)
+    if (start + count > this.#length) throw malformed(`the data ends after ${this.#length} bytes`)
     this.#at += count
-    return start
+    return this.#start + start
   }
 }
 
@@ -104,16 +110,21 @@ export function readWkb(bytes: Uint8Array, start = 0, end = bytes.length): Geome
   return new WkbReader(bytes, start, end).read()
 }
 
-const scratch = new Uint8Array(pointBytes)
-const scratchView = new DataView(scratch.buffer)
+const point = new Uint8Array(pointBytes)
+const pointView = new DataView(point.buffer)
+
+/** Returns a view of a copy. A view of the array itself would move a small one out of the JavaScript heap, which is slow. */
+function viewOf(bytes: Uint8Array, start: number, length: number): DataView {
+  for (let i = 0; i < length; i++) point[i] = bytes[start + i]
+  return pointView
+}
 
 /** Reads the output of `writeWkb`. Two-dimensional points, which most rows hold, skip the reader. */
 export function readStoredWkb(bytes: Uint8Array, start: number, end: number): Geometry {
   if (bytes[start + 1] !== Kind.point || bytes[start + 4] >= 0x40) return readWkb(bytes, start, end)
   const srid = bytes[start + 4] === 0 ? 0 : bytes[start + 5] | (bytes[start + 6] << 8) | (bytes[start + 7] << 16)
-  for (let i = 0; i < pointBytes; i++) scratch[i] = bytes[end - pointBytes + i]
-  const x = scratchView.getFloat64(0, true)
-  return new Geometry(Kind.point, srid, Number.isNaN(x) ? none : [x, scratchView.getFloat64(8, true)], none)
+  const x = viewOf(bytes, end - pointBytes, pointBytes).getFloat64(0, true)
+  return new Geometry(Kind.point, srid, Number.isNaN(x) ? none : [x, pointView.getFloat64(8, true)], none)
 }
 
 function writeU32(value: number, out: ByteWriter): void {
@@ -156,8 +167,8 @@ export function writeWkb(geometry: Geometry, srid: number, out: ByteWriter, iso 
   }
 }
 
-export function wkbOf(geometry: Geometry, srid = geometry.srid, iso = false): Buffer {
-  const out = new ByteWriter(32)
+export function wkbOf(geometry: Geometry, srid = geometry.srid, iso = false): Uint8Array {
+  const out = scratch()
   writeWkb(geometry, srid, out, iso)
-  return out.bytes
+  return takeBytes(out)
 }

@@ -5,11 +5,13 @@
  */
 
 import { compareBytes, DbError } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
+import { type ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { BaseType, invalidSyntax } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
+import { utf8Bytes } from '../scratch.ts'
 import type { TypeContext } from '../type.ts'
 import type { ValueSlice } from '../value-slice.ts'
+import { decodeLatin1 } from './code-points.ts'
 
 /** Decodes hexadecimal digits; blanks between pairs are allowed. */
 export function parseHex(text: string): Uint8Array {
@@ -28,7 +30,7 @@ export function parseHex(text: string): Uint8Array {
     out[length++] = (high << 4) | hexDigit(text, i + 1)
     i += 2
   }
-  return out.subarray(0, length)
+  return length === out.length ? out : out.slice(0, length)
 }
 
 function hexDigit(text: string, at: number): number {
@@ -42,7 +44,7 @@ function hexDigit(text: string, at: number): number {
 
 /** The escape format: \\ is a backslash, \ooo a byte, everything else itself. */
 export function parseEscape(text: string): Uint8Array | undefined {
-  if (!text.includes('\\')) return new TextEncoder().encode(text)
+  if (!text.includes('\\')) return utf8Bytes(text)
   const bytes = Buffer.from(text)
   const out = new Uint8Array(bytes.length)
   let length = 0
@@ -93,7 +95,7 @@ export class ByteaType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number): Uint8Array {
-    return new Uint8Array(bytes.subarray(start, end))
+    return copyOf(bytes, start, end)
   }
 
   override compare(a: Uint8Array, b: Uint8Array): number {
@@ -101,7 +103,7 @@ export class ByteaType extends BaseType {
   }
 
   override key(value: Uint8Array): string {
-    return Buffer.prototype.latin1Slice.call(value, 0, value.length)
+    return decodeLatin1(value)
   }
 
   override encodeKey(value: Uint8Array, out: ByteWriter): void {

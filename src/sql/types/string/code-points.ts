@@ -33,6 +33,18 @@ export function slicePoints(text: string, start: number, end: number): string {
   return text.slice(from, unitIndex(text, Math.max(end, 0)))
 }
 
+/** As `split` with a delimiter that is not empty. The built-in method calls the runtime, which is slow for few pieces. */
+export function splitAt(text: string, delimiter: string): string[] {
+  const pieces: string[] = []
+  let start = 0
+  for (let at = text.indexOf(delimiter); at >= 0; at = text.indexOf(delimiter, start)) {
+    pieces.push(text.slice(start, at))
+    start = at + delimiter.length
+  }
+  pieces.push(text.slice(start))
+  return pieces
+}
+
 /** Order by code point: UTF-16 order, but surrogates above the rest of the basic plane. */
 export function compareText(a: string, b: string): number {
   if (a === b) return 0
@@ -67,22 +79,36 @@ function fix(unit: number): number {
 
 /** Bytes of the text in UTF-8. */
 export function utf8Length(text: string): number {
-  return Buffer.byteLength(text)
+  if (text.length > maxInlineLength) return Buffer.byteLength(text)
+  let bits = 0
+  for (let i = 0; i < text.length; i++) bits |= text.charCodeAt(i)
+  return bits < 0x80 ? text.length : Buffer.byteLength(text)
 }
 
-const utf8Slice = Buffer.prototype.utf8Slice as (this: Uint8Array, start: number, end: number) => string
+/** Estimate: up to this length, a loop over the characters is faster than a native call. */
+const maxInlineLength = 20
 
-/** Decodes UTF-8; short ASCII text without leaving JavaScript. */
+const { utf8Slice, latin1Slice } = Buffer.prototype as Record<
+  string,
+  (this: Uint8Array, start: number, end: number) => string
+>
+/** An argument list for each length. */
+const codeLists = Array.from({ length: maxInlineLength + 1 }, (_, length) => Array.from({ length }, () => 0))
+
+/** Returns undefined for a long text, or one with a byte above `highest`. */
+function decodeShort(bytes: Uint8Array, start: number, end: number, highest: number): string | undefined {
+  if (end - start > maxInlineLength || end < start) return undefined
+  const codes = codeLists[end - start]
+  let bits = 0
+  for (let i = 0; i < codes.length; i++) bits |= codes[i] = bytes[start + i]
+  return bits > highest ? undefined : String.fromCharCode.apply(null, codes)
+}
+
 export function decodeUtf8(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start <= 12) {
-    let text = ''
-    let i = start
-    for (; i < end; i++) {
-      const byte = bytes[i]
-      if (byte > 0x7f) break
-      text += String.fromCharCode(byte)
-    }
-    if (i === end) return text
-  }
-  return utf8Slice.call(bytes, start, end)
+  return decodeShort(bytes, start, end, 0x7f) ?? utf8Slice.call(bytes, start, end)
+}
+
+/** Returns one character for each byte. */
+export function decodeLatin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
+  return decodeShort(bytes, start, end, 0xff) ?? latin1Slice.call(bytes, start, end)
 }

@@ -38,7 +38,7 @@ export function upperCase(text: string): string {
 export function lowerCase(text: string): string {
   const whole = text.toLowerCase()
   if (whole.length === text.length && !text.includes('Σ')) return whole
-  return mapLetters(text, (c) => (c === 'İ' ? 'i' : c.toLowerCase()))
+  return text.replaceAll('İ', 'i').replaceAll('Σ', 'σ').toLowerCase()
 }
 
 export const caseRules: Readonly<Record<Alphabet, CaseRules>> = {

@@ -8,14 +8,16 @@
  *
  * Not here: reading texts with a configuration's dictionaries (text-search/query.ts), asking (text-search/match.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, readI32 } from '../base-type.ts'
+import { BaseType, readI32, zeroAt } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
+import { compareByKey, keyString, release, scratch } from '../scratch.ts'
 import type { TypeContext } from '../type.ts'
 import { decodeText } from './client-text.ts'
 import { decodeUtf8, utf8Length } from './code-points.ts'
-import { isLexeme, keyOf, maxLexeme, quoteLexeme, readLexeme } from './tsvector.ts'
+import { isLexeme, maxLexeme, quoteLexeme, readLexeme } from './tsvector.ts'
 
 export interface WordNode {
   readonly kind: 'word'
@@ -259,16 +261,17 @@ export class TsQueryType extends BaseType {
       if (left-- <= 0 || at + 2 > end) throw broken()
       const type = bytes[at++]
       if (type === 1) {
-        const zero = bytes.indexOf(0, at + 2)
-        if (zero < 0 || zero >= end) throw broken()
-        const word = {
+        const zero = zeroAt(bytes, at + 2, end)
+        if (zero < 0) throw broken()
+        const word: WordNode = {
+          kind: 'word',
           weights: bytes[at] & 15,
           prefix: bytes[at + 1] !== 0,
           text: (client ? decodeText : decodeUtf8)(bytes, at + 2, zero),
         }
         if (client && !isLexeme(word.text)) throw broken()
         at = zero + 1
-        return { kind: 'word', ...word }
+        return word
       }
       const kind = kinds[bytes[at++]]
       if (type !== 2 || kind === undefined || kind === '') throw broken()
@@ -284,11 +287,11 @@ export class TsQueryType extends BaseType {
   }
 
   override compare(a: TsQuery, b: TsQuery): number {
-    return Buffer.compare(keyOf(this, a), keyOf(this, b))
+    return compareByKey(this, a, b)
   }
 
   override key(value: TsQuery): string {
-    return keyOf(this, value).toString('latin1')
+    return keyString(this, value)
   }
 
   /** By the number of nodes, then by length, then node by node: operators first, words by their checksums. */
@@ -345,6 +348,8 @@ const table = Int32Array.from({ length: 256 }, (_, byte) => {
 /** PostgreSQL's old CRC-32: the reflected table, shifted the other way. */
 export function legacyCrc(text: string): number {
   let crc = -1
-  for (const byte of Buffer.from(text)) crc = table[((crc >>> 24) ^ byte) & 0xff] ^ (crc << 8)
+  const out = scratch()
+  for (let i = 0, length = out.utf8(text); i < length; i++) crc = table[(crc >>> 24) ^ out.buffer[i]] ^ (crc << 8)
+  release(out)
   return ~crc
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { keyOf, TsVectorType } from './tsvector.ts'
+import { keyString } from '../scratch.ts'
+import { TsVectorType } from './tsvector.ts'
 
 test('vectors compare as their keys do, without encoding them', (t) => {
   const type = TsVectorType.prototype
@@ -13,7 +14,7 @@ test('vectors compare as their keys do, without encoding them', (t) => {
     ...lexemes.flatMap((one) => ['b', 'b:1', 'z:2C', 'cdefg'].map((other) => `${one} ${other}`)),
   ]
   const vectors = texts.map((text) => type.parse(text))
-  const keys = vectors.map((vector) => keyOf(type, vector))
+  const keys = vectors.map((vector) => Buffer.from(keyString(type, vector), 'latin1'))
   const encoded = t.mock.method(type, 'encodeKey').mock
   for (const [i, a] of vectors.entries())
     for (const [k, b] of vectors.entries())

@@ -10,11 +10,14 @@
  *
  * Not here: making them of texts (text-search/vector.ts).
  */
+
 import { DbError, partitionPoint } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
-import { BaseType, readI32 } from '../base-type.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
+import { BaseType, readI32, zeroAt } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
+import { keyString } from '../scratch.ts'
 import type { TypeContext } from '../type.ts'
+import { youngArray } from '../young-array.ts'
 import { decodeText } from './client-text.ts'
 import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
 
@@ -56,7 +59,8 @@ export const placeOf = (position: number, weight: number) => (weight << 14) | Ma
 
 /** Of a position that is there twice the greater weight counts. */
 export function mergedPlaces(places: number[]): Places {
-  places.sort((a, b) => positionOf(a) - positionOf(b) || b - a)
+  if (places.some((place, i) => i > 0 && positionOf(places[i - 1]) >= positionOf(place)))
+    places.sort((a, b) => positionOf(a) - positionOf(b) || b - a)
   const out: number[] = []
   for (const place of places) {
     if (out.length > 0 && positionOf(out[out.length - 1]) === positionOf(place)) continue
@@ -187,6 +191,8 @@ function formatPlace(place: number): string {
   return weight === 0 ? String(place) : `${positionOf(place)}${weights[weight]}`
 }
 
+const broken = (): DbError => new DbError('invalid_binary_representation', 'invalid tsvector')
+
 export class TsVectorType extends BaseType {
   parse(text: string): TsVector {
     return parseVector(text)
@@ -213,14 +219,13 @@ export class TsVectorType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TsVector {
-    const broken = () => new DbError('invalid_binary_representation', 'invalid tsvector')
     const count = end - start < 4 ? -1 : readI32(bytes, start)
     if (count < 0 || count * 3 > end - start) throw broken()
-    const words: string[] = new Array(count)
-    const places: (Places | undefined)[] = new Array(count).fill(undefined)
+    const words = youngArray<string>(count)
+    const places = youngArray<Places | undefined>(count)
     let at = start + 4
     for (let i = 0; i < count; i++) {
-      const zero = bytes.indexOf(0, at)
+      const zero = zeroAt(bytes, at, end)
       if (zero < 0 || zero + 3 > end) throw broken()
       words[i] = (client ? decodeText : decodeUtf8)(bytes, at, zero)
       const length = (bytes[zero + 1] << 8) | bytes[zero + 2]
@@ -230,7 +235,7 @@ export class TsVectorType extends BaseType {
         const own: number[] = new Array(length)
         for (let j = 0; j < length; j++, at += 2) own[j] = (bytes[at] << 8) | bytes[at + 1]
         places[i] = own
-      }
+      } else places[i] = undefined
       if (i > 0 && compareText(words[i - 1], words[i]) >= 0) throw broken()
     }
     if (client === undefined) return new TsVector(words, places)
@@ -243,7 +248,8 @@ export class TsVectorType extends BaseType {
   override compare(a: TsVector, b: TsVector): number {
     let order = a.storedBytes - b.storedBytes || a.words.length - b.words.length
     for (let i = 0; order === 0 && i < a.words.length; i++) {
-      const [own, other] = [a.places[i], b.places[i]]
+      const own = a.places[i]
+      const other = b.places[i]
       order = Number(own === undefined) - Number(other === undefined) || compareText(a.words[i], b.words[i])
       if (order === 0 && own !== undefined) order = comparePlaces(own, other!)
     }
@@ -251,7 +257,7 @@ export class TsVectorType extends BaseType {
   }
 
   override key(value: TsVector): string {
-    return keyOf(this, value).toString('latin1')
+    return keyString(this, value)
   }
 
   /** By size, then word by word: those with places first, more of them first, later ones first, greater weights first. */
@@ -280,11 +286,4 @@ export class TsVectorType extends BaseType {
     }
     return at
   }
-}
-
-/** The bytes that values are ordered by. */
-export function keyOf<T>(type: { encodeKey(value: T, out: ByteWriter): void }, value: T): Buffer {
-  const out = new ByteWriter(64)
-  type.encodeKey(value, out)
-  return out.bytes
 }

@@ -1,7 +1,7 @@
 /** Runs built-in functions under the effort budget (base/effort.ts), and charges it for their arguments and results. */
 import { Effort } from '../../base/index.ts'
 import { SqlArray } from '../types/container/array.ts'
-import { byteaOid, jsonbOid, jsonOid } from '../types/oids.ts'
+import { byteaOid, jsonbOid, jsonOid, textOid, voidOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 import type { AggregateCode, CallSite, FunctionCode, FunctionRow } from './function.ts'
 
@@ -41,15 +41,15 @@ export function meterFunction(
   if (![...site.argTypes, site.resultType].some((oid) => context.types.type(oid).length < 0)) return code
   const isFlat = flat.test(source) || (result === byteaOid && source.endsWith('send'))
   const flatArguments = isFlat ? Number.POSITIVE_INFINITY : Number(flatFirst.test(source))
-  const isShort =
-    [1, 2, 3].includes(site.argTypes.length) && !row.returnsSet && row.variadic === 0 && row.volatility !== 'v'
-  return isShort ? meterShort(context, code, flatArguments, site.argTypes.length) : meter(context, code, flatArguments)
+  const isShort = [1, 2, 3].includes(site.argTypes.length) && row.variadic === 0 && row.volatility !== 'v'
+  if (!isShort) return meter(context, code, flatArguments)
+  return meterShort(context, code, flatArguments, site.argTypes, row.returnsSet)
 }
 
 /** Returns a type's input function under the budget. */
 export function meterInput(context: TypeContext, type: Type): FunctionCode {
   const isFlat = [byteaOid, jsonOid, jsonbOid].includes(type.oid)
-  return meterShort(context, (text, types) => type.parse(text, -1, types), Number(isFlat), 1)
+  return meterShort(context, (text, types) => type.parse(text, -1, types), Number(isFlat), [textOid])
 }
 
 /** Their steps only add, compare or keep a value, and run for each row. */
@@ -60,7 +60,12 @@ export function meterAggregate(row: FunctionRow, context: TypeContext, code: Agg
   const types = [...row.args, row.result].map((oid) => context.types.type(oid))
   if (!types.some(({ length, category }) => length < 0 || category === 'P')) return code
   const all = Number.POSITIVE_INFINITY
-  const step = plainSteps.test(row.name) ? code.step : meter(context, code.step.bind(code), all)
+  // The first argument is the state. The steps of hypothetical-set aggregates take two values.
+  const step = plainSteps.test(row.name)
+    ? code.step
+    : row.args.length > 2
+      ? meter(context, code.step.bind(code), all)
+      : meterShort(context, code.step.bind(code), all, [voidOid, row.args[0], row.args.at(-1)!])
   return { ...code, step, finish: meter(context, code.finish.bind(code), all) }
 }
 
@@ -74,10 +79,10 @@ export function meter(context: TypeContext, code: FunctionCode, flatArguments: n
       let units = 0
       for (let i = 0; i < args.length; i++) {
         const arg = args[i]
-        if (typeof arg === 'string' || arg instanceof Uint8Array) {
+        if (typeof arg === 'string' || (typeof arg === 'object' && arg instanceof Uint8Array)) {
           bytes += arg.length * (i < flatArguments ? flatBytes : splitBytes)
           units += arg.length
-        } else if (arg instanceof SqlArray) units += arg.items.length
+        } else units += itemCount(arg)
       }
       effort.requireFit(bytes)
       effort.progress(units)
@@ -92,24 +97,34 @@ export function meter(context: TypeContext, code: FunctionCode, flatArguments: n
 }
 
 /** `meter` for one to three arguments and the type context. It allocates nothing. */
-function meterShort(context: TypeContext, code: FunctionCode, flatArguments: number, count: number): FunctionCode {
+function meterShort(
+  context: TypeContext,
+  code: FunctionCode,
+  flatArguments: number,
+  argTypes: readonly number[],
+  returnsSet = false,
+): FunctionCode {
   const effort = new Effort(context.limits)
+  const count = argTypes.length
+  const types = argTypes.map((oid) => context.types.type(oid))
   const [first, second, third] = [0, 1, 2].map((i) => (i < flatArguments ? flatBytes : splitBytes))
-  const call = (a: Value, b: Value, c: Value, d: Value): Value =>
-    count === 1 ? code(a, b) : count === 2 ? code(a, b, c) : code(a, b, c, d)
+  const hasArrays = types.some(({ category, oid }) => category === 'A' || (category === 'P' && oid !== voidOid))
   return (a, b, c, d) => {
-    if (!effort.enter()) return call(a, b, c, d)
+    const entered = effort.enter()
     try {
-      const lengthA = flatLength(a)
-      const lengthB = flatLength(b)
-      const lengthC = flatLength(c)
-      effort.requireFit(lengthA * first + lengthB * second + lengthC * third)
-      effort.progress(lengthA + lengthB + lengthC + itemCount(a) + itemCount(b) + itemCount(c))
-      const value = call(a, b, c, d)
+      if (entered) {
+        const lengthA = flatLength(a)
+        const lengthB = count > 1 ? flatLength(b) : 0
+        const lengthC = count > 2 ? flatLength(c) : 0
+        effort.requireFit(lengthA * first + lengthB * second + lengthC * third)
+        effort.progress(lengthA + lengthB + lengthC + (hasArrays ? itemCount(a) + itemCount(b) + itemCount(c) : 0))
+      }
+      const value = count === 1 ? code(a, b) : count === 2 ? code(a, b, c) : code(a, b, c, d)
+      if (!entered) return value
       if (typeof value === 'string') effort.requireFit(value.length)
-      return value
+      return returnsSet && isGenerator(value) ? meterRows(effort, value) : value
     } finally {
-      effort.leave()
+      if (entered) effort.leave()
     }
   }
 }
@@ -123,7 +138,7 @@ function itemCount(value: Value): number {
 }
 
 function isGenerator(value: Value): value is Generator<Value> {
-  return typeof value === 'object' && value?.[Symbol.toStringTag] === 'Generator'
+  return typeof value === 'object' && !Array.isArray(value) && value?.[Symbol.toStringTag] === 'Generator'
 }
 
 /** A set-returning function works as its rows are read. Each row has a budget of its own. */

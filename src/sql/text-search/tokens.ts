@@ -124,9 +124,9 @@ export function readTokens(text: string, take: TakeToken): void {
       else if (!isLetter(c)) break
     }
     if (end > place) {
+      const kind = digits === 0 ? 1 : digits === end - place ? 22 : 3
       // Digits before a letter may be the start of a number such as 1e5.
-      const kind = digits === 0 ? 1 : digits === end - place ? 22 : isDigit(text.charCodeAt(place)) ? 0 : 3
-      if (kind !== 0 && endsToken(text, end)) {
+      if ((kind !== 3 || at(scientific, text, place) === undefined) && endsToken(text, end)) {
         take(kind, text.slice(place, end))
         place = end
         continue

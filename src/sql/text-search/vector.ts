@@ -99,19 +99,19 @@ export function partsAsked(asked: Jsonb): ReadonlySet<JsonPart> {
 }
 
 /** The texts of a document, in order. */
-export function* textsOf(value: Jsonb, asked: ReadonlySet<JsonPart>): Iterable<string> {
-  if (Array.isArray(value)) for (const item of value) yield* textsOf(item, asked)
+export function textsOf(value: Jsonb, asked: ReadonlySet<JsonPart>, texts: string[] = []): string[] {
+  if (Array.isArray(value)) for (const item of value) textsOf(item, asked, texts)
   else if (value instanceof JsonObject) {
-    for (let i = 0; i < value.keys.length; i++) {
-      if (asked.has('key')) yield value.keys[i]
-      yield* textsOf(value.values[i], asked)
+    for (let i = 0; i < value.size; i++) {
+      if (asked.has('key')) texts.push(value.keys[i])
+      textsOf(value.values[i], asked, texts)
     }
-  } else if (value instanceof JsonNull) return
-  else if (typeof value === 'string') {
-    if (asked.has('string')) yield value
+  } else if (typeof value === 'string') {
+    if (asked.has('string')) texts.push(value)
   } else if (value instanceof Numeric) {
-    if (asked.has('numeric')) yield formatNumeric(value)
-  } else if (asked.has('boolean')) yield String(value)
+    if (asked.has('numeric')) texts.push(formatNumeric(value))
+  } else if (!(value instanceof JsonNull) && asked.has('boolean')) texts.push(String(value))
+  return texts
 }
 
 /** @param texts of a document, in order */

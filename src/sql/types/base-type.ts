@@ -163,9 +163,11 @@ export function writeI64(value: number | bigint, out: ByteWriter): void {
   else out.bigint64(value)
 }
 
+const leastSafe = BigInt(Number.MIN_SAFE_INTEGER)
+
 /** The canonical form: a number when safe. */
 export function canonical(value: bigint): number | bigint {
-  return value >= -0x1fffffffffffffn && value <= 0x1fffffffffffffn ? Number(value) : value
+  return value >= leastSafe && value <= 0x1fffffffffffffn ? Number(value) : value
 }
 
 /** Decimal digits of a safe integer, without a string. */

@@ -4,6 +4,7 @@
  *
  * Not here: statistics (aggregates-statistics.ts), ordered sets (aggregates-ordered.ts), JSON (aggregates-json.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import { arrayOf, requireDimensions, SqlArray } from '../../types/container/array.ts'
 import { addIntervals, type Interval, negateInterval } from '../../types/datetime/interval.ts'
@@ -17,6 +18,7 @@ import { overflow } from '../number/float.ts'
 import { addInt8, subtractInt8 } from '../number/formulas.ts'
 import { type Int8, toInt8 } from '../number/integer.ts'
 import { moneyCode } from '../number/money.ts'
+import { byteaCode } from '../string/bytea.ts'
 
 const numericOid = 1700
 
@@ -284,26 +286,6 @@ function bits(operation: (a: bigint, b: bigint) => bigint): AggregateCode<{ valu
   }
 }
 
-function bitStrings(operation: (a: string, b: string) => boolean): AggregateCode<{ value: string | undefined }> {
-  return {
-    strict: true,
-    init: () => ({ value: undefined }),
-    step(state, value: string) {
-      const before = state.value
-      if (before === undefined) {
-        state.value = value
-      } else {
-        if (before.length !== value.length) {
-          throw new DbError('string_data_length_mismatch', 'cannot AND bit strings of different sizes')
-        }
-        state.value = before.replace(/./g, (bit, i: number) => (operation(bit, value[i]) ? '1' : '0'))
-      }
-      return state
-    },
-    finish: (state) => state.value ?? null,
-  }
-}
-
 const stringAgg: AggregateCode<{ text: string | undefined }> = {
   strict: false,
   collects: true,
@@ -417,9 +399,9 @@ export const aggregateCode: Record<string, AggregateCode> = {
   bit_and: bits((a, b) => a & b),
   bit_or: bits((a, b) => a | b),
   bit_xor: bits((a, b) => a ^ b),
-  'bit_and(bit)': bitStrings((a, b) => a === '1' && b === '1'),
-  'bit_or(bit)': bitStrings((a, b) => a === '1' || b === '1'),
-  'bit_xor(bit)': bitStrings((a, b) => a !== b),
+  'bit_and(bit)': reducing(byteaCode.bit_and),
+  'bit_or(bit)': reducing(byteaCode.bit_or),
+  'bit_xor(bit)': reducing(byteaCode.bitxor),
   'string_agg(text,text)': stringAgg,
   'string_agg(bytea,bytea)': bytesAgg,
   'array_agg(anynonarray)': arrayAgg,

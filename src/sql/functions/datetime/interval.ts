@@ -109,12 +109,15 @@ function justifyInterval(a: Interval): Interval {
 }
 
 /** make_interval(years, months, weeks, days, hours, mins, secs); all default to 0. */
+/** Takes years, months, weeks, days, hours, minutes and seconds, of which the last may be omitted. */
 function makeInterval(...args: any[]): Interval {
-  const fields = args.slice(0, -1) as number[]
-  const [years = 0, months = 0, weeks = 0, days = 0, hours = 0, minutes = 0, seconds = 0] = fields
+  const field = (i: number): number => (i < args.length - 1 ? args[i] : 0)
+  const seconds = field(6)
   if (!Number.isFinite(seconds)) throw intervalRange()
-  const micros = addMicros(BigInt(hours * 60 + minutes) * 60_000_000n, microsFromFloat(roundEven(seconds * 1e6)))
-  return intervalOf(years * 12 + months, weeks * 7 + days, micros)
+  const minutes = field(4) * 60 + field(5)
+  const clock = Number.isSafeInteger(minutes * 60e6) ? minutes * 60e6 : BigInt(minutes) * 60_000_000n
+  const micros = addMicros(clock, microsFromFloat(roundEven(seconds * 1e6)))
+  return intervalOf(field(0) * 12 + field(1), field(2) * 7 + field(3), micros)
 }
 
 const intervalType = 1186

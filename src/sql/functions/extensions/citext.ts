@@ -4,6 +4,7 @@
  * Not here: LIKE and regular expressions, whose operators are those of text that pass over case (like.ts, regexp.ts).
  */
 
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import { foldCitext } from '../../types/extensions/citext.ts'
 import { citextOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -19,7 +20,7 @@ const compare = (a: string, b: string): number => builtinType(citextOid).compare
 const flagsOf = (flags = ''): string => (flags.includes('c') ? flags : `${flags}i`)
 
 /** A text as a regular expression that finds it. */
-const literal = (text: string): string => text.replace(/[^a-zA-Z_0-9]/gu, '\\$&')
+const literal = cachedParser((text) => text.replace(/[^a-zA-Z_0-9]/gu, '\\$&'))
 
 const comparisons: Record<string, FunctionCode> = {
   citext_eq: (a: string, b: string) => a === b || foldCitext(a) === foldCitext(b),

@@ -61,14 +61,16 @@ function fromArray({ dimensions, items }: SqlArray): Hstore {
   )
 }
 
-const fromRecord: FunctionMaker = (site, context) => (given: SqlRecord | null) => {
+const fromRecord: FunctionMaker = (site, context) => {
   const type = context.types.type(site.argTypes[0])
-  const row = given ?? (type instanceof CompositeType ? type.row(type.fields.map(() => null)) : null)
-  if (row === null) return null
-  return hstoreOf(
-    columnsOf(row, type),
-    row.values.map((value, i) => (value === null ? null : row.types[i].format(value, context))),
-  )
+  return (given: SqlRecord | null) => {
+    const row = given ?? (type instanceof CompositeType ? type.row(type.fields.map(() => null)) : null)
+    if (row === null) return null
+    return hstoreOf(
+      columnsOf(row, type),
+      row.values.map((value, i) => (value === null ? null : row.types[i].format(value, context))),
+    )
+  }
 }
 
 /** Columns whose names are no keys stay as they are. */

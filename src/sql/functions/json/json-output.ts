@@ -7,12 +7,14 @@
  */
 
 import { DbError } from '../../../base/index.ts'
+import { lastParsed } from '../../regexp/parse-cache.ts'
 import { isTrueArray, type SqlArray } from '../../types/container/array.ts'
 import { CompositeType, type SqlRecord } from '../../types/container/record.ts'
 import { formatDate, formatTimestampTz } from '../../types/datetime/datetime-output.ts'
 import { zoneOf } from '../../types/datetime/time-zone.ts'
 import { parseJson } from '../../types/json/json-parser.ts'
-import { formatJsonb, type Jsonb, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
+import { formatJsonb, type Jsonb, JsonObject, jsonNull, objectOf, quoteJson } from '../../types/json/jsonb.ts'
+import { keyOrder } from '../../types/member-keys.ts'
 import { formatFloat4, formatFloat8 } from '../../types/number/floats.ts'
 import { fromInteger, isFiniteNumeric, type Numeric, parseNumeric } from '../../types/number/numeric.ts'
 import { geometryOid, hstoreOid } from '../../types/oids.ts'
@@ -163,6 +165,10 @@ export function columnsOf(row: SqlRecord, type: Type): readonly string[] {
 }
 
 function rowForm(type: Type, context: TypeContext): JsonForm {
+  const layoutOf = lastParsed((names: readonly string[]) => {
+    const order = keyOrder(names, 'last')
+    return { order, keys: order.map((i) => names[i]) }
+  })
   const formOf = formsOf(context)
   return {
     scalar: false,
@@ -170,7 +176,11 @@ function rowForm(type: Type, context: TypeContext): JsonForm {
     text: (row: SqlRecord) => rowText(row, columnsOf(row, type), formOf, ','),
     tree(row: SqlRecord) {
       const values = row.values.map((item, i) => (item === null ? jsonNull : formOf(row.types[i].oid).tree(item)))
-      return objectOf(columnsOf(row, type), values)
+      const { order, keys } = layoutOf(columnsOf(row, type))
+      return new JsonObject(
+        keys,
+        order.map((i) => values[i]),
+      )
     },
   }
 }
@@ -186,8 +196,12 @@ function rowText(
 ): string {
   let keys = quotedNames.get(names)
   if (keys === undefined) quotedNames.set(names, (keys = names.map((name) => `${quoteJson(name)}:`)))
-  const parts = row.values.map((item, i) => keys[i] + (item === null ? 'null' : formOf(row.types[i].oid).text(item)))
-  return `{${parts.join(separator)}}`
+  let text = '{'
+  for (let i = 0; i < row.values.length; i++) {
+    const item = row.values[i]
+    text += (i > 0 ? separator : '') + keys[i] + (item === null ? 'null' : formOf(row.types[i].oid).text(item))
+  }
+  return `${text}}`
 }
 
 /** A key's text, the JSON form without quotes; raises for what is no scalar. */

@@ -33,18 +33,32 @@ export function toInt8(value: bigint): Int8 {
   return canonical(value)
 }
 
-function bits8(operation: (a: bigint, b: bigint) => bigint): (a: Int8, b: Int8) => Int8 {
-  return (a, b) => canonical(BigInt.asIntN(64, operation(BigInt(a), BigInt(b))))
+const isInt4 = (a: Int8): a is number => typeof a === 'number' && (a | 0) === a
+
+/** @param narrow the same operation for operands of 32 bits */
+function bits8(
+  operation: (a: bigint, b: bigint) => bigint,
+  narrow?: (a: number, b: number) => number,
+): (a: Int8, b: Int8) => Int8 {
+  return (a, b) =>
+    narrow !== undefined && isInt4(a) && isInt4(b)
+      ? narrow(a, b)
+      : canonical(BigInt.asIntN(64, operation(BigInt(a), BigInt(b))))
 }
 
 function gcd(a: number, b: number): number {
   let x = Math.abs(a)
   let y = Math.abs(b)
-  while (y !== 0) [x, y] = [y, x % y]
+  while (y !== 0) {
+    const rest = x % y
+    x = y
+    y = rest
+  }
   return x
 }
 
 function gcd8(a: Int8, b: Int8): bigint {
+  if (typeof a === 'number' && typeof b === 'number') return BigInt(gcd(a, b))
   let x = BigInt(a)
   let y = BigInt(b)
   while (y !== 0n) [x, y] = [y, x % y]
@@ -84,9 +98,18 @@ const bitwise: Record<string, FunctionCode> = {
   int2not: (a: number) => ~a,
   int2shl: (a: number, b: number) => ((a << b) << 16) >> 16,
   int2shr: (a: number, b: number) => a >> b,
-  int8and: bits8((a, b) => a & b),
-  int8or: bits8((a, b) => a | b),
-  int8xor: bits8((a, b) => a ^ b),
+  int8and: bits8(
+    (a, b) => a & b,
+    (a, b) => a & b,
+  ),
+  int8or: bits8(
+    (a, b) => a | b,
+    (a, b) => a | b,
+  ),
+  int8xor: bits8(
+    (a, b) => a ^ b,
+    (a, b) => a ^ b,
+  ),
   int8not: (a: Int8) => canonical(~BigInt(a)),
   int8shl: bits8((a, b) => a << (b & 63n)),
   int8shr: bits8((a, b) => a >> (b & 63n)),

@@ -2,6 +2,7 @@
 
 import { DbError } from '../../../base/index.ts'
 import { canonical } from '../../types/base-type.ts'
+import { roundEven } from '../../types/datetime/calendar.ts'
 import { requireMoney } from '../../types/number/money.ts'
 import {
   bigAt,
@@ -23,10 +24,15 @@ function inRange(cents: bigint, type = 'money'): Cents {
   throw new DbError('numeric_value_out_of_range', `${type} out of range`)
 }
 
+/** Returns a result that was computed with doubles, or undefined if it may be inexact. */
+function ifExact(a: Cents, b: Cents, result: number): number | undefined {
+  return typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(result) ? result + 0 : undefined
+}
+
 /** Rounds ties to even. */
 function fromFloat(cents: number): Cents {
   if (!Number.isFinite(cents)) throw new DbError('numeric_value_out_of_range', 'money out of range')
-  return inRange(BigInt(Math.abs(cents % 1) === 0.5 ? 2 * Math.round(cents / 2) : Math.round(cents)))
+  return Math.abs(cents) < 2 ** 53 ? roundEven(cents) + 0 : inRange(BigInt(cents))
 }
 
 function divisor(value: Cents): Cents {
@@ -52,28 +58,24 @@ function spelled(n: number): string {
 function inWords(value: Cents): string {
   const size = BigInt(value < 0 ? -value : value)
   const [dollars, cents] = [size / 100n, Number(size % 100n)]
-  const parts = groups.map((name, i) => {
-    const group = Number((dollars / 1000n ** BigInt(i)) % 1000n)
-    return group === 0 ? '' : spelled(group) + name
-  })
-  const text = `${value < 0 ? 'minus ' : ''}${parts.reverse().join('') || 'zero'} dollar${dollars === 1n ? '' : 's'}`
+  let parts = ''
+  for (let i = 0, rest = dollars; rest > 0n; i++, rest /= 1000n)
+    if (rest % 1000n !== 0n) parts = spelled(Number(rest % 1000n)) + groups[i] + parts
+  const text = `${value < 0 ? 'minus ' : ''}${parts || 'zero'} dollar${dollars === 1n ? '' : 's'}`
   return `${text[0].toUpperCase()}${text.slice(1)} and ${spelled(cents)} cent${cents === 1 ? '' : 's'}`
 }
 
 function fromInteger(units: Cents, context: TypeContext): Cents {
   requireMoney(context)
-  return inRange(BigInt(units) * 100n, 'bigint')
+  return ifExact(units, 100, Number(units) * 100) ?? inRange(BigInt(units) * 100n, 'bigint')
 }
 
 export const moneyCode: Record<string, FunctionCode> = {
   ...family('cash_', (a: Cents, b: Cents) => (a < b ? -1 : Number(a > b))),
   cashlarger: (a: Cents, b: Cents) => (a > b ? a : b),
   cashsmaller: (a: Cents, b: Cents) => (a < b ? a : b),
-  cash_pl: (a: Cents, b: Cents) =>
-    typeof a === 'number' && typeof b === 'number' && Number.isSafeInteger(a + b)
-      ? a + b
-      : inRange(BigInt(a) + BigInt(b)),
-  cash_mi: (a: Cents, b: Cents) => inRange(BigInt(a) - BigInt(b)),
+  cash_pl: (a: Cents, b: Cents) => ifExact(a, b, Number(a) + Number(b)) ?? inRange(BigInt(a) + BigInt(b)),
+  cash_mi: (a: Cents, b: Cents) => ifExact(a, b, Number(a) - Number(b)) ?? inRange(BigInt(a) - BigInt(b)),
   cash_div_cash: (a: Cents, b: Cents) => Number(a) / Number(divisor(b)),
   cash_words: inWords,
   cash_numeric: (cents: Cents) => numericOf(cents, 2),
@@ -89,9 +91,13 @@ export const moneyCode: Record<string, FunctionCode> = {
 for (const type of ['int2', 'int4', 'int8', 'flt4', 'flt8']) {
   const isExact = type.startsWith('int')
   const times = (a: Cents, b: Cents): Cents =>
-    isExact ? inRange(BigInt(a) * BigInt(b)) : fromFloat(Number(a) * Number(b))
+    isExact
+      ? (ifExact(a, b, Number(a) * Number(b)) ?? inRange(BigInt(a) * BigInt(b)))
+      : fromFloat(Number(a) * Number(b))
   moneyCode[`cash_mul_${type}`] = times
   moneyCode[`${type}_mul_cash`] = times
   moneyCode[`cash_div_${type}`] = (a: Cents, b: Cents) =>
-    isExact ? inRange(BigInt(a) / BigInt(divisor(b))) : fromFloat(Number(a) / Number(divisor(b)))
+    isExact
+      ? (ifExact(a, b, Math.trunc(Number(a) / Number(divisor(b)))) ?? inRange(BigInt(a) / BigInt(b)))
+      : fromFloat(Number(a) / Number(divisor(b)))
 }

@@ -52,11 +52,12 @@ export function makeLine(members: readonly Geometry[]): Geometry {
       'invalid_parameter_value',
       `ST_MakeLine takes points and line strings, not a ${kindNames[other.kind]}`,
     )
-  for (const part of members.flatMap((member) => member.primitives())) {
-    const repeats = part.kind === Kind.lineString && part.xy[0] === xy.at(-2) && part.xy[1] === xy.at(-1)
-    for (let i = repeats ? 2 : 0; i < part.xy.length; i++) xy.push(part.xy[i])
-    for (let i = repeats ? extraCount(dimensions) : 0; i < part.zm.length; i++) zm.push(part.zm[i])
-  }
+  for (const member of members)
+    for (const part of member.primitives()) {
+      const repeats = part.kind === Kind.lineString && part.xy[0] === xy.at(-2) && part.xy[1] === xy.at(-1)
+      for (let i = repeats ? 2 : 0; i < part.xy.length; i++) xy.push(part.xy[i])
+      for (let i = repeats ? extraCount(dimensions) : 0; i < part.zm.length; i++) zm.push(part.zm[i])
+    }
   // A group of one row is common, and a line string needs two points.
   const padded = (all: number[]): number[] => (xy.length === 2 ? [...all, ...all] : all)
   return withinLimits(fromCoordinates(Kind.lineString, padded(xy), sharedSrid(members), dimensions, padded(zm)))

@@ -24,7 +24,9 @@ const locators = new WeakMap<Geometry, Locator>()
 
 function coordinatesOf({ xy }: Geometry): Coordinate[] {
   const { Coordinate } = jsts().geom
-  return Array.from({ length: xy.length / 2 }, (_, i) => new Coordinate(xy[2 * i], xy[2 * i + 1]))
+  const coordinates: Coordinate[] = []
+  for (let i = 0; i < xy.length; i += 2) coordinates.push(new Coordinate(xy[i], xy[i + 1]))
+  return coordinates
 }
 
 function convert(geometry: Geometry): Shape {
@@ -47,7 +49,8 @@ function fromJsts(shape: Shape, srid: number): Geometry {
   const kind = kindNames.indexOf(shape.getGeometryType().replace('LinearRing', 'LineString'))
   if (shape.isEmpty()) return emptyGeometry(kind, srid)
   if (kind < Kind.polygon) {
-    const xy = shape.getCoordinates().flatMap(({ x, y }) => [x, y])
+    const xy: number[] = []
+    for (const { x, y } of shape.getCoordinates()) xy.push(x, y)
     return fromCoordinates(kind, xy, srid)
   }
   const parts =

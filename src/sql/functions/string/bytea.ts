@@ -7,6 +7,7 @@
 import { DbError, joinBytes, reserve } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
 import { builtinType } from '../../types/registry.ts'
+import { scratch, takeText } from '../../types/scratch.ts'
 import { decodeLatin1 } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
 import { substring } from './text.ts'
@@ -75,18 +76,20 @@ function bitCount(byte: number): number {
   return (nibbles + (nibbles >> 4)) & 0x0f
 }
 
-type BitOperation = (a: string, b: string) => boolean
+type BitOperation = (a: number, b: number) => number
 
 function bitwise(title: string, operation: BitOperation): FunctionCode {
   return (a: string, b: string) => {
     if (a.length !== b.length) {
       throw new DbError('string_data_length_mismatch', `cannot ${title} bit strings of different sizes`)
     }
-    let out = ''
-    for (let i = 0; i < a.length; i++) out += operation(a[i], b[i]) ? '1' : '0'
-    return out
+    const out = scratch()
+    for (let i = 0; i < a.length; i++) out.u8(0x30 | (operation(a.charCodeAt(i), b.charCodeAt(i)) & 1))
+    return takeText(out)
   }
 }
+
+const inverted = bitwise('NOT', (a) => ~a)
 
 function shift(a: string, count: number): string {
   const size = Math.min(Math.abs(count), a.length)
@@ -121,10 +124,10 @@ const varbitOid = 1562
 
 const bitStrings: Record<string, FunctionCode> = {
   bitcat: (a: string, b: string) => a + b,
-  bit_and: bitwise('AND', (a, b) => a === '1' && b === '1'),
-  bit_or: bitwise('OR', (a, b) => a === '1' || b === '1'),
-  bitxor: bitwise('XOR', (a, b) => a !== b),
-  bitnot: (a: string) => a.replace(/./g, (c) => (c === '1' ? '0' : '1')),
+  bit_and: bitwise('AND', (a, b) => a & b),
+  bit_or: bitwise('OR', (a, b) => a | b),
+  bitxor: bitwise('XOR', (a, b) => a ^ b),
+  bitnot: (a: string) => inverted(a, a),
   bitshiftleft: shift,
   bitshiftright: (a: string, count: number) => shift(a, -count),
   bitlength: (a: string) => a.length,

@@ -6,7 +6,7 @@
 
 import { DbError } from '../../../base/index.ts'
 import { cachedParser } from '../../regexp/parse-cache.ts'
-import { configurationOf, dictionaryOf, mappingsOf } from '../../text-search/dictionaries.ts'
+import { configurationNames, configurationOf, dictionaryOf, mappingsOf } from '../../text-search/dictionaries.ts'
 import { headline, headlineOptions } from '../../text-search/headline.ts'
 import { termsOf } from '../../text-search/hits.ts'
 import { matches } from '../../text-search/match.ts'
@@ -36,8 +36,13 @@ import { type JsonNode, readJsonText, sourceOf } from '../json/json-text.ts'
 
 const letters = 'DCBA'
 
+const builtinConfiguration = cachedParser((name) =>
+  name.startsWith('pg_catalog.') ? configurationNames.get(name.slice('pg_catalog.'.length)) : undefined,
+)
+
 function usual(context: TypeContext): number {
-  return context.names.lookup('regconfig', context.textSearchConfig ?? 'pg_catalog.english')
+  const name = context.textSearchConfig ?? 'pg_catalog.english'
+  return builtinConfiguration(name) ?? context.names.lookup('regconfig', name)
 }
 
 /** What takes a configuration, and the same without one. */
@@ -56,16 +61,17 @@ function configured(
 const strings: ReadonlySet<JsonPart> = new Set(['string'])
 
 /** The texts of a document as it was written. */
-function* writtenTexts(text: string, node: JsonNode, asked: ReadonlySet<JsonPart>): Iterable<string> {
+function writtenTexts(text: string, node: JsonNode, asked: ReadonlySet<JsonPart>, texts: string[] = []): string[] {
   const { kind } = node
   if (kind === 'object' || kind === 'array') {
     for (let i = 0; i < node.items.length; i++) {
-      if (kind === 'object' && asked.has('key')) yield node.keys[i]
-      yield* writtenTexts(text, node.items[i], asked)
+      if (kind === 'object' && asked.has('key')) texts.push(node.keys[i])
+      writtenTexts(text, node.items[i], asked, texts)
     }
   } else if (kind === 'string') {
-    if (asked.has('string')) yield JSON.parse(sourceOf(text, node)) as string
-  } else if (kind !== 'null' && asked.has(kind === 'number' ? 'numeric' : 'boolean')) yield sourceOf(text, node)
+    if (asked.has('string')) texts.push(JSON.parse(sourceOf(text, node)))
+  } else if (kind !== 'null' && asked.has(kind === 'number' ? 'numeric' : 'boolean')) texts.push(sourceOf(text, node))
+  return texts
 }
 
 function jsonTexts(text: string, asked: ReadonlySet<JsonPart>): Iterable<string> {

@@ -24,8 +24,10 @@ type Code = (session: WorkerContext, ...args: any[]) => Value
 /** Registers code whose last argument is replaced by the session before the others. */
 export function sessionFunction(source: string, code: Code): void {
   registerCode(source, () => (...args: any[]) => {
-    const types = args[args.length - 1] as TypeContext
-    return code(sessionOf(types), ...args.slice(0, -1))
+    const session = sessionOf(args[args.length - 1] as TypeContext)
+    for (let i = args.length - 1; i > 0; i--) args[i] = args[i - 1]
+    args[0] = session
+    return code(...(args as Parameters<Code>))
   })
 }
 

@@ -60,5 +60,6 @@ export function readRange(text: string): WrittenRange | undefined {
 
 /** A bound's text, in quotes where it needs them. */
 export function quoteBound(text: string): string {
-  return text === '' || /[ \t-\r"\\()[\],]/.test(text) ? `"${text.replace(/["\\]/g, '$&$&')}"` : text
+  if (text !== '' && !/[ \t-\r"\\()[\],]/.test(text)) return text
+  return `"${/["\\]/.test(text) ? text.replace(/["\\]/g, '$&$&') : text}"`
 }

@@ -265,12 +265,15 @@ function writeText(bytes: Uint8Array, start: number, end: number, out: ByteWrite
 }
 
 function writeQuoted(bytes: Uint8Array, start: number, end: number, out: ByteWriter): void {
-  let at = start
-  while (at < end && bytes[at] >= 0x20 && bytes[at] !== 0x22 && bytes[at] !== 0x5c) at++
-  if (at < end) out.utf8(quoteJson(decodeUtf8(bytes, start, end)))
-  else {
-    out.u8(0x22)
-    out.range(bytes, start, end)
-    out.u8(0x22)
+  out.reserve(end - start + 2)
+  const { buffer } = out
+  let to = out.length
+  buffer[to++] = 0x22
+  for (let at = start; at < end; at++) {
+    const byte = bytes[at]
+    if (byte < 0x20 || byte === 0x22 || byte === 0x5c) return void out.utf8(quoteJson(decodeUtf8(bytes, start, end)))
+    buffer[to++] = byte
   }
+  buffer[to++] = 0x22
+  out.length = to
 }

@@ -403,17 +403,17 @@ export function toFloat(a: Numeric): number {
 export function fromFloat(value: number, significant: number): Numeric {
   if (!Number.isFinite(value)) return new Numeric(value, 0)
   if (Number.isInteger(value) && Math.abs(value) < small10[significant]) return new Numeric(value + 0, 0)
+  const size = Math.abs(value)
+  const decimals = significant - 1 - Math.floor(Math.log10(size))
+  // Below 10^15 the product is off by at most 1/16, so it rounds as the exact one does unless it is near a tie.
+  const scaled = significant <= 15 && decimals >= 0 && decimals < small10.length ? size * small10[decimals] : 0
+  const rounded = Math.round(scaled)
+  if (scaled > small10[significant - 1] && scaled < small10[significant] && Math.abs(scaled - rounded) < 0.43)
+    return trimScale(new Numeric(value < 0 ? -rounded : rounded, decimals))
   const exponential = value.toExponential(significant - 1)
   const at = exponential.indexOf('e')
   const scale = significant - 1 - Number(exponential.slice(at + 1))
-  let digits: number | bigint = 0
-  if (significant > 15) digits = BigInt(exponential.slice(0, at).replace('.', ''))
-  else {
-    for (let i = value < 0 ? 1 : 0; i < at; i++)
-      if (exponential[i] !== '.') digits = digits * 10 + (exponential.charCodeAt(i) - 0x30)
-    if (value < 0) digits = -digits
-  }
-  return trimScale(shiftBack(digits, scale))
+  return trimScale(shiftBack(BigInt(exponential.slice(0, at).replace('.', '')), scale))
 }
 
 /** The value rounded to an integer, canonical; finite values only. */

@@ -4,9 +4,11 @@
  * Binary: number of bits (32), then the bits, the last byte filled up with zeros.
  * Not here: operators (functions/string/bytea.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { readI32 } from '../base-type.ts'
+import { scratch, takeText } from '../scratch.ts'
 import { TextType } from './text.ts'
 
 export class BitType extends TextType {
@@ -23,7 +25,10 @@ export class BitType extends TextType {
 
   override encode(value: string, out: ByteWriter): void {
     out.u32(value.length)
-    for (let i = 0; i < value.length; i += 8) out.u8(Number.parseInt(value.slice(i, i + 8).padEnd(8, '0'), 2))
+    for (let i = 0, byte = 0; i < value.length; i++) {
+      byte = (i % 8 === 0 ? 0 : byte) | ((value.charCodeAt(i) & 1) << (7 - (i % 8)))
+      if (i % 8 === 7 || i === value.length - 1) out.u8(byte)
+    }
   }
 
   override decode(bytes: Uint8Array, start: number, end: number): string {
@@ -31,9 +36,9 @@ export class BitType extends TextType {
     if (length < 0 || start + 4 + Math.ceil(length / 8) !== end) {
       throw new DbError('invalid_binary_representation', 'invalid length in external bit string')
     }
-    let value = ''
-    for (let i = start + 4; i < end; i++) value += bytes[i].toString(2).padStart(8, '0')
-    return value.slice(0, length)
+    const out = scratch()
+    for (let i = 0; i < length; i++) out.u8(0x30 + ((bytes[start + 4 + (i >> 3)] >> (7 - (i & 7))) & 1))
+    return takeText(out)
   }
 
   override coerce(value: string, typmod: number, explicit: boolean): string {

@@ -181,17 +181,19 @@ export class UuidType extends BaseType {
   }
 }
 
-/** A decoded UUID is put together here, so that it is one flat string: concatenated ones are slow to hash and compare. */
+/** A parsed UUID is put together here, so that it is one flat string: concatenated ones are slow to hash and compare. */
 const uuidText = Array.from({ length: 36 }, () => 0x2d)
 const uuidPlaces = Uint8Array.of(0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34)
 const hexCodes = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0))
 
-/** Returns the text of 16 bytes. */
-export function uuidOf(bytes: Uint8Array, start = 0): string {
-  const codes = uuidText
-  for (let i = 0; i < 16; i++) {
-    codes[uuidPlaces[i]] = hexCodes[bytes[start + i] >> 4]
-    codes[uuidPlaces[i] + 1] = hexCodes[bytes[start + i] & 15]
-  }
-  return String.fromCharCode.apply(null, codes)
+const uuidCodes = uuidText.map(String)
+for (const [i, place] of uuidPlaces.entries()) {
+  uuidCodes[place] = `hex[bytes[start + ${i}] >> 4]`
+  uuidCodes[place + 1] = `hex[bytes[start + ${i}] & 15]`
 }
+
+/** Returns the text of 16 bytes. It is unrolled, so that V8 inlines the call that makes the string. */
+export const uuidOf: (bytes: Uint8Array, start?: number) => string = new Function(
+  'hex',
+  `return (bytes, start = 0) => String.fromCharCode(${uuidCodes})`,
+)(hexCodes)

@@ -92,16 +92,27 @@ const { utf8Slice, latin1Slice } = Buffer.prototype as Record<
   string,
   (this: Uint8Array, start: number, end: number) => string
 >
-/** An argument list for each length. */
-const codeLists = Array.from({ length: maxInlineLength + 1 }, (_, length) => Array.from({ length }, () => 0))
+
+/** Estimate: up to this length, `String.fromCharCode` with an argument for each byte is faster than a native call. */
+const maxUnrolledLength = 24
+
+type Unrolled = (bytes: Uint8Array, at: number, highest: number) => string | undefined
+
+/** By length, made on first use. V8 inlines the call only if the number of its arguments is fixed. */
+const unrolled = new Array<Unrolled | undefined>(maxUnrolledLength + 1).fill(undefined)
+
+function unroll(length: number): Unrolled {
+  const names = Array.from({ length }, (_, i) => `c${i}`)
+  const body = `const ${names.map((name, i) => `${name} = bytes[at + ${i}]`)}
+return (${names.join(' | ')}) > highest ? undefined : String.fromCharCode(${names})`
+  return new Function('bytes', 'at', 'highest', body) as Unrolled
+}
 
 /** Returns undefined for a long text, or one with a byte above `highest`. */
 function decodeShort(bytes: Uint8Array, start: number, end: number, highest: number): string | undefined {
-  if (end - start > maxInlineLength || end < start) return undefined
-  const codes = codeLists[end - start]
-  let bits = 0
-  for (let i = 0; i < codes.length; i++) bits |= codes[i] = bytes[start + i]
-  return bits > highest ? undefined : String.fromCharCode.apply(null, codes)
+  const length = end - start
+  if (length <= 0) return ''
+  return length > maxUnrolledLength ? undefined : (unrolled[length] ??= unroll(length))(bytes, start, highest)
 }
 
 export function decodeUtf8(bytes: Uint8Array, start: number, end: number): string {

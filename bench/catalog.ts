@@ -143,6 +143,11 @@ const programs: Record<string, Omit<Entry, 'suite' | 'isDefault'>> = {
     seconds: 400,
     shown: /delivery|memory|^top 10/,
   },
+  offline: {
+    about: 'Offline devices: resuming, the first render, and 2,000 that reconnect',
+    program: 'offline.ts',
+    seconds: 90,
+  },
   cluster: {
     about: 'Three nodes beside etcd, and their CPU',
     program: 'cluster.ts',

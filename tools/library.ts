@@ -18,12 +18,16 @@ const entries = {
   events: 'client/events/index',
   pg: 'client/pg',
   live: 'client/web/handler',
+  offlineFiles: 'client/offline/file-storage',
 }
 const pageEntries = {
   events: 'client/events/browser',
   eventHooks: 'client/events/react',
   live: 'client/web/live-client',
   liveHooks: 'client/web/react',
+  offline: 'client/offline/offline-client',
+  offlineHooks: 'client/offline/react',
+  offlineCollections: 'client/offline/collection',
 }
 /** The other fields serve development. `workspaces` would bring the pinned runtime along. */
 const publishedFields = [
@@ -113,10 +117,14 @@ export function publishedManifest(): Manifest {
       './testing': dual(entries.testing),
       './events': { browser: page(pageEntries.events), ...dual(entries.events) },
       './live': dual(entries.live),
+      './offline/node': dual(entries.offlineFiles),
       // ES modules only: every supported Node can require them.
       './events/react': page(pageEntries.eventHooks),
       './live/client': page(pageEntries.live),
       './live/react': page(pageEntries.liveHooks),
+      './offline': page(pageEntries.offline),
+      './offline/react': page(pageEntries.offlineHooks),
+      './offline/tanstack': page(pageEntries.offlineCollections),
       './package.json': './package.json',
     },
   }

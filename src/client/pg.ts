@@ -1,9 +1,12 @@
 /** The entry `latticedb/pg`: node-postgres, and the ORMs built on it, over any client. */
+import { createRequire } from 'node:module'
 import type { Duplex } from 'node:stream'
 import pg from 'pg'
 import { DbError } from '../base/index.ts'
-import type { Client } from './client.ts'
+import type { Client, Transaction } from './client.ts'
 import { endpointOf } from './open/pg-endpoint.ts'
+import type { ChannelTransaction } from './session/transaction.ts'
+import { TransactionPool } from './session/transaction-pool.ts'
 
 /** The options of `pg.Pool`, without those that locate a server. */
 export type PoolOptions = Omit<pg.PoolConfig, 'connectionString' | 'host' | 'port' | 'ssl' | 'stream'>
@@ -14,8 +17,20 @@ export type PoolOptions = Omit<pg.PoolConfig, 'connectionString' | 'host' | 'por
  *
  *   const orm = drizzle(createPool(await open(process.env.DATABASE ?? './data')))
  */
-export function createPool(db: Client, options: PoolOptions = {}): pg.Pool {
-  const endpoint = endpointOf(db)
+export function createPool(db: Client, options?: PoolOptions): pg.Pool
+/**
+ * Returns a pool whose statements all run in the transaction, such as a mutation's. The ORM's own transactions become savepoints.
+ *
+ *   await db.transaction((tx) => drizzle(createPool(tx)).insert(todo).values({ title: 'milk' }))
+ */
+export function createPool(tx: Pick<Transaction, 'savepoint'>, options?: Pick<PoolOptions, 'types'>): pg.Pool
+export function createPool(db: Client | Pick<Transaction, 'savepoint'>, options: PoolOptions = {}): pg.Pool {
+  if (typeof (db as Partial<Transaction> | undefined)?.savepoint === 'function') {
+    const { prepareValue } = createRequire(import.meta.url)('pg/lib/utils')
+    const driver = { types: options.types ?? pg.types, prepareValue, DatabaseError: pg.DatabaseError }
+    return new TransactionPool(db as ChannelTransaction, driver) as unknown as pg.Pool
+  }
+  const endpoint = endpointOf(db as Client)
   if (endpoint === undefined) {
     throw new DbError('invalid_parameter_value', 'createPool needs a client of LatticeDB', {
       hint: 'Pass the result of await open(…), await db.fork() or cluster.connect().',

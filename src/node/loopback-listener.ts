@@ -42,6 +42,7 @@ export async function listenOnLoopback(
     status: async () => ({ ready: true, version, problems: io.problems.list(), clients: pg.stats() }),
     decommission: () => Promise.reject(new DbError('object_not_in_prerequisite_state', 'this database is embedded')),
     store: () => opened.store,
+    sql: pg,
     console: {
       io,
       policy: loopbackOnly,

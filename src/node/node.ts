@@ -152,6 +152,7 @@ class StartingNode {
       status: () => this.#status(),
       decommission: (node: number) => this.#decommission(node),
       store: () => this.#serving(this.#opened).opened.store,
+      sql: this.#pg,
       console: {
         io,
         policy: { ...consoleLoginPolicy(config), operator: this.#login.operator },

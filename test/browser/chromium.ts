@@ -1,7 +1,7 @@
 /** Debian's Chromium under the control of a test; undefined where it is not installed. */
 import { existsSync, mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { type Browser, chromium } from 'playwright-core'
+import { type Browser, type BrowserContext, chromium } from 'playwright-core'
 
 const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium'
 
@@ -12,8 +12,14 @@ export const withoutChromium = existsSync(executablePath)
 
 export const screenshots = join(resolve(import.meta.dirname, '../..'), '.tmp/browser')
 
+// A container's root may not have the sandbox; pages here are our own.
+const options = { executablePath, args: ['--no-sandbox', '--disable-dev-shm-usage'] }
+
+/** A browser whose storage stays in the directory. */
+export const launchProfile = (directory: string): Promise<BrowserContext> =>
+  chromium.launchPersistentContext(directory, options)
+
 export function launch(): Promise<Browser> {
   mkdirSync(screenshots, { recursive: true })
-  // A container's root may not have the sandbox; pages here are our own.
-  return chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-dev-shm-usage'] })
+  return chromium.launch(options)
 }

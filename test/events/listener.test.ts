@@ -134,6 +134,7 @@ test('a public port needs TLS and tokens, hides its status, and syncs only with 
     decommission: async () => {},
     store: () => assert.fail('no request reaches the store'),
     console: { io, policy: {} } as never,
+    sql: {} as never,
   }
   await using app = await openPages(pages, {
     ...io,

@@ -50,7 +50,7 @@ export async function runExample(project: Project, mode: 'dev' | 'start', nodes:
   try {
     await until('Next.js', patienceMs, () => log.includes('Ready'))
     // The first host has the session of the live queries.
-    await useExample(`http://127.0.0.1:${port}/`, async () => {
+    await useExample(`http://127.0.0.1:${port}/`, mode === 'start', async () => {
       if (nodes === 0) return
       cluster.node(1).child.kill('SIGKILL')
       const write = `node_modules/.bin/lattice sql postgres://${hosts[1]} -c 'update todo set done = done; update list set name = name'`
@@ -62,7 +62,7 @@ export async function runExample(project: Project, mode: 'dev' | 'start', nodes:
   }
 }
 
-async function useExample(url: string, killNode: () => Promise<void>): Promise<void> {
+async function useExample(url: string, isBuilt: boolean, killNode: () => Promise<void>): Promise<void> {
   await using browser = await launch()
   const errors: Error[] = []
   const isLive = (page: Page) => page.getByRole('status').getByText('live').waitFor()
@@ -101,7 +101,7 @@ async function useExample(url: string, killNode: () => Promise<void>): Promise<v
   // The optimistic update shows while its write is held back.
   const sent = Promise.withResolvers<void>()
   await ada.route(
-    ({ pathname }) => pathname === '/',
+    ({ pathname }) => pathname === '/api/live',
     (route) => sent.promise.then(() => route.continue()),
     { times: 1 },
   )
@@ -115,6 +115,30 @@ async function useExample(url: string, killNode: () => Promise<void>): Promise<v
   await ada.screenshot({ path: join(screenshots, 'next.png') })
   const rendered = await (await ada.request.get(url)).text()
   assert.deepEqual([/green tea<\/label>/.test(rendered), /wood glue/.test(rendered)], [true, false])
+  if (isBuilt) {
+    await until('the cached page', patienceMs, () =>
+      ada.evaluate("caches.match('/').then((page) => !!page && !!navigator.serviceWorker.controller)"),
+    )
+    await ada.context().setOffline(true)
+    await ada.reload()
+    await ada.getByRole('status').getByText('offline, as of').waitFor()
+    await shows(ada, 'green tea', 'oat milk')
+    for (const [i, title] of ['green tea', 'rye bread'].entries()) {
+      await ada.getByLabel('To-do').fill(title)
+      await ada.getByRole('button', { name: 'Add' }).click()
+      await until('the reset form', patienceMs, async () => (await ada.getByLabel('To-do').inputValue()) === '')
+      await ada
+        .getByRole('status')
+        .getByText(`${i + 1} unsent`)
+        .waitFor()
+    }
+    await ada.reload()
+    await shows(ada, 'rye bread', 'green tea', 'green tea', 'oat milk')
+    await ada.context().setOffline(false)
+    await ada.getByText('“green tea” was not added: the list already has it').waitFor()
+    await shows(ada, 'rye bread', 'green tea', 'oat milk')
+    await shows(watching, 'rye bread', 'green tea')
+  }
   await ada.getByRole('button', { name: 'Sign out' }).click()
   await signIn(ada, 'bob', 'a guess')
   await ada.getByText('Wrong password').waitFor()

@@ -183,7 +183,7 @@ describe('the installed package', { concurrency: 2 }, () => {
     )
 
   releaseTest(
-    'two users of the Next.js example each see their own rows, live',
+    'two users of the Next.js example each see their own rows, live and offline',
     { skip: withoutChromium, concurrency: 1 },
     async (t) => {
       const project = await nextProject(join(scratch, 'next'), withoutPeers)

@@ -61,8 +61,11 @@ export const typed = `import { open } from 'latticedb'
 export const typedRows = `import type { NodePgDatabase } from 'drizzle-orm/node-postgres'
   import type { Kysely } from 'kysely'
   import type { Client, LiveQuery } from 'latticedb'
-  import { createLiveHandler, sql, withArgs } from 'latticedb/live'
+  import { createLiveHandler, mutation, sql, withArgs } from 'latticedb/live'
   import { createLiveClient, useLiveQuery } from 'latticedb/live/react'
+  import { fileStorage } from 'latticedb/offline/node'
+  import * as offline from 'latticedb/offline/react'
+  import { collectionOptions } from 'latticedb/offline/tanstack'
   import { z } from 'zod'
   import { todo } from './todos'
   import { createServer } from 'node:http'
@@ -80,6 +83,10 @@ export const typedRows = `import type { NodePgDatabase } from 'drizzle-orm/node-
       some: withArgs(z.object({ n: z.number() }), ({ n }, user) => kysely.selectFrom('t').select('at').limit(n + user.team)),
       first: withArgs((input) => Number(input), (n) => kysely.selectFrom('t').select('n').limit(n)),
     },
+    mutations: {
+      add: mutation(z.object({ n: z.number() }), (tx, { n }, user) => tx.query('', [n + user.team])),
+      clear: (tx, user) => tx.query('', [user.team]),
+    },
   })
   createServer(live)
   live satisfies (request: Request, context: { params: object }) => Promise<Response>
@@ -93,7 +100,20 @@ export const typedRows = `import type { NodePgDatabase } from 'drizzle-orm/node-
   // @ts-expect-error no arguments
   useLiveQuery(client, 'some')
   // @ts-expect-error not a number
-  useLiveQuery(client, 'first', '3')`
+  useLiveQuery(client, 'first', '3')
+  const device = offline.createOfflineClient<typeof live>('/live', {
+    user: 1,
+    storage: fileStorage('offline'),
+    optimistic: { add: { first: (rows, { n }, limit) => [...rows, { n }].slice(0, limit) } },
+  })
+  has<{ at: Date }>()(offline.useLiveQuery(device, 'some', { n: 1 }), true)
+  for (const refusal of offline.useDevice(device).refusals) if (refusal.name === 'add') refusal.args.n.toFixed()
+  collectionOptions(device, 'first', { args: 3, key: 'n', insert: (row) => ['add', row], delete: () => ['clear'] })
+  device.mutate('clear')
+  // @ts-expect-error not a number
+  device.mutate('add', { n: '1' })
+  // @ts-expect-error no such mutation
+  device.mutate('none')`
 
 export const browser = `import { EventStore } from 'latticedb/events'
   import { useView } from 'latticedb/events/react'

@@ -38,6 +38,25 @@ test('Prisma writes relations, reports constraints and rolls back', async (t) =>
   assert.deepEqual(await template.sql`select * from "Author"`, [])
   await prisma.$disconnect()
 
+  await t.test("its adapters for Neon's driver use the HTTP port", async () => {
+    const fromAdapter = createRequire(join(directory, 'node_modules/@prisma/adapter-neon/package.json'))
+    const { PrismaNeon, PrismaNeonHttp } = fromAdapter('@prisma/adapter-neon')
+    await db.script(`create role edge login password 'secret'; grant all on "Author", "Book", "Author_id_seq" to edge`)
+    const { host } = new URL((await db.listen()).consoleUrl)
+    const endpoints = { fetchEndpoint: `http://${host}/sql`, wsProxy: `${host}/v2`, useSecureWebSocket: false }
+    Object.assign(fromAdapter('@neondatabase/serverless').neonConfig, endpoints)
+    const connectionString = `postgres://edge:secret@${host}/lattice`
+    const overSocket = new PrismaClient({ adapter: new PrismaNeon({ connectionString }) })
+    const overHttp = new PrismaClient({ adapter: new PrismaNeonHttp(connectionString, {}) })
+    await overSocket.author.create({ data: { name: 'Mary', books: { create: [{ title: 'Tables' }] } } })
+    for (const client of [overSocket, overHttp]) {
+      await assert.rejects(client.author.create({ data: { name: 'Ada' } }), { code: 'P2002' })
+      const [{ title, author }] = await client.book.findMany({ where: { title: 'Tables' }, include: { author: true } })
+      assert.deepEqual([title, author.name], ['Tables', 'Mary'])
+      await client.$disconnect()
+    }
+  })
+
   await t.test('its transactions survive a lost connection, or report why not', (t) =>
     checkTransactions(
       t,

@@ -81,7 +81,16 @@ export const packages: Record<string, readonly string[]> = {
   security: ['node:crypto', 'node:module', '@peculiar/x509', 'reflect-metadata', '@mongodb-js/saslprep'],
   // ajv compiles JSON Schemas of event stores.
   events: ['ajv', 'ajv-draft-04', 'ajv-formats'],
-  wire: ['node:crypto', 'node:stream', 'fastify', '@fastify/compress', '@fastify/cors', '@fastify/websocket', 'ws'],
+  wire: [
+    'node:crypto',
+    'node:http',
+    'node:stream',
+    'fastify',
+    '@fastify/compress',
+    '@fastify/cors',
+    '@fastify/websocket',
+    'ws',
+  ],
   node: ['fastify', 'node:http', 'pino', 'prom-client', 'valibot', 'node:path'],
   client: ['node:async_hooks', 'node:crypto', 'node:module', 'node:path', 'node:stream', 'node:url', 'pg', 'react'],
   cli: ['commander', '@clack/prompts', 'listr2', 'string-width', 'node:*'],

@@ -1,10 +1,15 @@
 import { headers } from 'next/headers'
 import { userOf } from '@/lib/auth'
 import { live } from '@/lib/live'
-import { signIn, signOut } from './actions'
+import { signIn } from './actions'
 import { Todos } from './todos'
 
-export default async function Page({ searchParams }: { readonly searchParams: Promise<{ refused?: string }> }) {
+export default async function Page({
+  searchParams,
+}: {
+  readonly searchParams: Promise<{ refused?: string; shell?: string }>
+}) {
+  const { refused, shell } = await searchParams
   const user = await userOf(await headers())
   if (user === undefined)
     return (
@@ -23,18 +28,10 @@ export default async function Page({ searchParams }: { readonly searchParams: Pr
           />
           <button type="submit">Sign in</button>
         </form>
-        {(await searchParams).refused && <p role="alert">Wrong password.</p>}
+        {refused && <p role="alert">Wrong password.</p>}
       </>
     )
-  return (
-    <>
-      <header>
-        <h1>To-dos of {user.name}</h1>
-        <form action={signOut}>
-          <button type="submit">Sign out</button>
-        </form>
-      </header>
-      <Todos initial={await live.load(user, 'todos', { hideDone: false })} />
-    </>
-  )
+  // The copy that the browser caches has no rows.
+  const initial = shell ? undefined : await live.load(user, 'todos')
+  return <Todos user={String(user.id)} name={user.name} initial={initial} />
 }

@@ -22,12 +22,13 @@ CREATE TABLE "login" (
 );
 --> statement-breakpoint
 CREATE TABLE "todo" (
-	"id" integer PRIMARY KEY GENERATED ALWAYS AS IDENTITY (sequence name "todo_id_seq" INCREMENT BY 1 MINVALUE 1 MAXVALUE 2147483647 START WITH 1 CACHE 1),
+	"id" uuid PRIMARY KEY NOT NULL,
 	"owner_id" integer DEFAULT current_setting('app.user_id')::int NOT NULL,
 	"list_id" integer NOT NULL,
 	"title" text NOT NULL,
 	"done" boolean DEFAULT false NOT NULL,
-	"created_at" timestamp with time zone DEFAULT now() NOT NULL
+	"created_at" timestamp with time zone DEFAULT now() NOT NULL,
+	CONSTRAINT "one_per_list" UNIQUE("list_id","title")
 );
 --> statement-breakpoint
 ALTER TABLE "todo" ENABLE ROW LEVEL SECURITY;--> statement-breakpoint

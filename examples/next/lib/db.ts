@@ -1,9 +1,7 @@
-import { sql } from 'drizzle-orm'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { migrate } from 'drizzle-orm/node-postgres/migrator'
 import { open } from 'latticedb'
 import { createPool } from 'latticedb/pg'
-import type { User } from './auth'
 
 // Next.js evaluates this module in several processes, and again after each edit. One client serves each process.
 const cache = globalThis as { database?: ReturnType<typeof connect> }
@@ -18,12 +16,4 @@ async function connect() {
     await migrate(orm, { migrationsFolder: 'drizzle' })
   })
   return { db, orm }
-}
-
-/** Runs a transaction under the user's row security. */
-export function asUser(user: User, body: Parameters<typeof orm.transaction>[0]): Promise<unknown> {
-  return orm.transaction(async (tx) => {
-    await tx.execute(sql`select set_config('role', ${user.role}, true), set_config('app.user_id', ${user.id}, true)`)
-    return body(tx)
-  })
 }

@@ -1,5 +1,5 @@
 import { sql } from 'drizzle-orm'
-import { boolean, index, integer, pgPolicy, pgRole, pgTable, text, timestamp, unique } from 'drizzle-orm/pg-core'
+import { boolean, index, integer, pgPolicy, pgRole, pgTable, text, timestamp, unique, uuid } from 'drizzle-orm/pg-core'
 
 /** The role of every signed-in user. The setting app.user_id tells them apart. */
 export const member = pgRole('member')
@@ -36,7 +36,7 @@ export const list = pgTable('list', { id: id(), ownerId: ownerId(), name: text('
 export const todo = pgTable(
   'todo',
   {
-    id: id(),
+    id: uuid('id').primaryKey(),
     ownerId: ownerId(),
     listId: integer('list_id')
       .notNull()
@@ -45,5 +45,9 @@ export const todo = pgTable(
     done: boolean('done').notNull().default(false),
     createdAt: timestamp('created_at', { withTimezone: true }).notNull().defaultNow(),
   },
-  (table) => [index().on(table.ownerId, table.createdAt), ownRows()],
+  (table) => [
+    index().on(table.ownerId, table.createdAt),
+    unique('one_per_list').on(table.listId, table.title),
+    ownRows(),
+  ],
 )

@@ -59,7 +59,8 @@ export interface Channel {
   /** Called once when the connection is lost, with why. */
   onBroken: (error: Error) => void
 
-  query(text: string, values: readonly unknown[], arrays: boolean): Promise<StatementResult>
+  /** @param arrays with 'text', rows are arrays of the values' text forms */
+  query(text: string, values: readonly unknown[], arrays: boolean | 'text'): Promise<StatementResult>
   script(text: string): Promise<StatementResult[]>
   /** Result columns without running anything. */
   describe(text: string): Promise<FieldInfo[]>

@@ -54,10 +54,13 @@ class RowCollector implements RowSink {
   readonly #maker: RowMaker
   readonly #columns: { slot: number; read: (value: Value) => unknown }[]
 
-  constructor(fields: readonly Field[], session: SqlSession, arrays: boolean) {
+  constructor(fields: readonly Field[], session: SqlSession, arrays: boolean | 'text') {
     this.fields = fields.map(fieldInfo)
     this.#maker = new RowMaker(this.fields, arrays ? 'arrays' : 'objects')
-    this.#columns = fields.map((field) => ({ slot: field.slot, read: reader(field.type, session) }))
+    this.#columns = fields.map(({ slot, type }) => ({
+      slot,
+      read: arrays === 'text' ? (value: Value) => type.format(value, session.types) : reader(type, session),
+    }))
   }
 
   row(registers: readonly Value[]): boolean {
@@ -276,17 +279,17 @@ export class EmbeddedChannel implements Channel {
     return type.parse(formatted, -1, this.#session.types)
   }
 
-  #collector(portal: Portal, arrays: boolean): RowCollector {
+  #collector(portal: Portal, arrays: boolean | 'text'): RowCollector {
     return new RowCollector(portal.fields ?? [], this.#session, arrays)
   }
 
-  query(text: string, values: readonly unknown[], arrays: boolean): Promise<StatementResult> {
+  query(text: string, values: readonly unknown[], arrays: boolean | 'text'): Promise<StatementResult> {
     const run = (): Promise<StatementResult> => this.#collect(this.#bind(text, values), arrays)
     return this.#guarded(() => (this.#waitsToBind(text) ? this.#parsed(text).then(run) : run()), true)
   }
 
   /** Runs and closes a portal. */
-  async #collect(portal: Portal, arrays: boolean): Promise<StatementResult> {
+  async #collect(portal: Portal, arrays: boolean | 'text'): Promise<StatementResult> {
     try {
       if (portal.copy?.direction === 'in') portal.copyFail('use copyIn for COPY FROM STDIN')
       const collector = this.#collector(portal, arrays)

@@ -398,7 +398,7 @@ export class RemoteChannel implements Channel {
     return exchange
   }
 
-  async query(text: string, values: readonly unknown[], arrays: boolean): Promise<StatementResult> {
+  async query(text: string, values: readonly unknown[], arrays: boolean | 'text'): Promise<StatementResult> {
     const out = this.#out
     if (values.length === 0) {
       wire.writeParse(out, '', text, [])
@@ -407,7 +407,7 @@ export class RemoteChannel implements Channel {
     wire.writeDescribe(out, 'P', '')
     wire.writeExecute(out, '', 0)
     wire.writeBare(out, frontend.sync)
-    const exchange = this.#begin(arrays ? 'arrays' : 'objects')
+    const exchange = this.#begin(arrays === 'text' ? arrays : arrays ? 'arrays' : 'objects')
     try {
       await this.#through(exchange)
     } catch (error) {

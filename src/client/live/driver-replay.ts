@@ -8,11 +8,18 @@ import type pg from 'pg'
 import { DbError } from '../../base/index.ts'
 import type { Columns, SentRow } from './live-query.ts'
 
-interface TypeParsers {
+export interface TypeParsers {
   getTypeParser(oid: number, format: 'text'): (text: string) => unknown
 }
 
-type Query = string | { readonly text: string; readonly rowMode?: string; readonly types?: TypeParsers }
+export type DriverQuery =
+  | string
+  | {
+      readonly text: string
+      readonly values?: readonly unknown[]
+      readonly rowMode?: string
+      readonly types?: TypeParsers
+    }
 
 export interface ReplayedResult {
   readonly text: string
@@ -50,7 +57,7 @@ function install({ Pool, Client, types }: typeof pg): void {
   wrap(Pool.prototype, 'query', (pool, query) => respond(query, typesOf(pool)))
   wrap(Pool.prototype, 'connect', (pool) => {
     // The ORM's hooks may send statements that set up a connection.
-    const query = async (asked: Query): Promise<object> => respond(asked, typesOf(pool)) ?? { rows: [] }
+    const query = async (asked: DriverQuery): Promise<object> => respond(asked, typesOf(pool)) ?? { rows: [] }
     if (!clients.has(pool)) clients.set(pool, { query, release() {}, on() {}, off() {} })
     return clients.get(pool)
   })
@@ -60,32 +67,42 @@ function install({ Pool, Client, types }: typeof pg): void {
 function wrap<T extends object>(
   prototype: T,
   name: keyof T,
-  answer: (self: T, query: Query) => object | undefined,
+  answer: (self: T, query: DriverQuery) => object | undefined,
 ): void {
   const original = prototype[name] as (...args: unknown[]) => unknown
   function wrapped(this: T, ...args: unknown[]): unknown {
     const isReplay = running > 0 && replays.getStore()?.result !== undefined && typeof args.at(-1) !== 'function'
-    const answered = isReplay ? answer(this, args[0] as Query) : undefined
+    const answered = isReplay ? answer(this, args[0] as DriverQuery) : undefined
     return answered === undefined ? original.apply(this, args) : Promise.resolve(answered)
   }
   Object.defineProperty(prototype, name, { value: wrapped, configurable: true, writable: true })
 }
 
-function respond(query: Query, defaults: TypeParsers): object | undefined {
-  const { text, rowMode, types = defaults } = typeof query === 'string' ? { text: query } : query
+function respond(query: DriverQuery, defaults: TypeParsers): object | undefined {
+  const text = typeof query === 'string' ? query : query.text
   const pending = replays.getStore()
   if (pending?.result?.text !== text) return undefined
   const { columns, rows } = pending.result
   pending.result = undefined
-  const parsers = columns.map(([, oid]) => types.getTypeParser(oid, 'text'))
-  const arrays = rows.map((row) => row.map((value, i) => (value === null ? null : parsers[i](value))))
   return {
     command: 'SELECT',
     rowCount: rows.length,
     fields: columns.map(([name, dataTypeID]) => ({ name, dataTypeID })),
-    rows:
-      rowMode === 'array'
-        ? arrays
-        : arrays.map((row) => Object.fromEntries(columns.map(([name], i) => [name, row[i]]))),
+    rows: driverRows(query, defaults, columns, rows),
   }
+}
+
+/** Parses rows as node-postgres would for the query. */
+export function driverRows(
+  query: DriverQuery,
+  defaults: TypeParsers,
+  columns: Columns,
+  rows: ReplayedResult['rows'],
+): unknown[] {
+  const { rowMode, types = defaults } = typeof query === 'string' ? {} : query
+  const parsers = columns.map(([, oid]) => types.getTypeParser(oid, 'text'))
+  const arrays = rows.map((row) => row.map((value, i) => (value === null ? null : parsers[i](value))))
+  return rowMode === 'array'
+    ? arrays
+    : arrays.map((row) => Object.fromEntries(columns.map(([name], i) => [name, row[i]])))
 }

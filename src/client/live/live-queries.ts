@@ -107,7 +107,7 @@ export class LiveQueries {
 }
 
 /** Returns the settings by lower-case name, sorted. */
-function settingsOf(inherited: Settings, { role, settings = {} }: LiveOptions): SettingList {
+export function settingsOf(inherited: Settings, { role, settings = {} }: LiveOptions): SettingList {
   const invalid = (message: string, hint: string): DbError => new DbError('invalid_parameter_value', message, { hint })
   if (typeof settings !== 'object' || settings === null || Symbol.iterator in settings)
     throw invalid('the option "settings" must be a plain object', "Write it as { 'app.user_id': '7' }.")

@@ -45,6 +45,7 @@ import type { SessionSettings } from './session-settings.ts'
 import { type Lease, Statements } from './statements.ts'
 import { ChannelSubscription } from './subscription.ts'
 import { beginStatement, ChannelTransaction } from './transaction.ts'
+import { originalError } from './transaction-pool.ts'
 
 const beginOptions = ['isolation', 'readOnly', 'deferrable', 'consistency']
 const defaultRetries = 5
@@ -179,8 +180,9 @@ export class SessionClient extends Statements implements Client {
         // The error that matters is the body's, even if the connection is gone and rollback fails too.
         await tx?.rollback().catch(() => {})
         // A lost BEGIN has written nothing, whatever its outcome.
+        const cause = originalError(error)
         const repeatable =
-          isRepeatable(error) || (failsOver && isOutage(error, options.readOnly === true || tx === undefined))
+          isRepeatable(cause) || (failsOver && isOutage(cause, options.readOnly === true || tx === undefined))
         if (backoff.attempts >= retries || !repeatable || tx?.committed) throw error
       }
       const pause = sleep(io.tasks, backoff.next())

@@ -31,11 +31,6 @@ const defaultBatchRows = 1000
 const maxAttempts = 20
 const queryOptions = ['consistency', 'arrays', 'signal']
 
-function resultOf(result: StatementResult): QueryResult<any> {
-  const { rows, fields, tag } = result
-  return { rows, fields, rowCount: rowCountOf(tag), command: commandOf(tag) }
-}
-
 /** ORMs that take the client for node-postgres pass a configuration object, and would misread the result. */
 export function checkText(text: unknown): void {
   if (typeof text === 'string') return
@@ -71,6 +66,8 @@ export interface Lease {
 export abstract class Statements extends ModelHandles implements Queryable {
   protected readonly reportsUnknownOutcome: boolean
   protected readonly selfDeadlocks: SelfDeadlocks | undefined
+  /** Sees the result of each query and script. */
+  onResult: ((result: QueryResult<unknown>) => void) | undefined
 
   /** @param reportsUnknownOutcome whether a lost connection that may have committed is statement_completion_unknown */
   constructor(reportsUnknownOutcome: boolean, selfDeadlocks: SelfDeadlocks | undefined) {
@@ -124,6 +121,17 @@ export abstract class Statements extends ModelHandles implements Queryable {
     return await this.#with(text, values, { signal, consistency }, body, attempt + 1)
   }
 
+  #resultOf({ rows, fields, tag }: StatementResult): QueryResult<any> {
+    const result = { rows, fields, rowCount: rowCountOf(tag), command: commandOf(tag) }
+    this.onResult?.(result)
+    return result
+  }
+
+  /** As `query`, for a driver that parses the values itself. */
+  async queryText(text: string, values: readonly unknown[]): Promise<QueryResult<(string | null)[]>> {
+    return this.#resultOf(await this.#with(text, values, {}, (channel) => channel.query(text, values, 'text')))
+  }
+
   #watched<T>(channel: Channel, work: Promise<T>): Promise<T> {
     return this.selfDeadlocks?.statement(channel, work) ?? work
   }
@@ -135,7 +143,7 @@ export abstract class Statements extends ModelHandles implements Queryable {
   ): Promise<QueryResult<Row>> {
     rejectUnknownOptions(options, queryOptions, 'query')
     const arrays = options.arrays === true
-    return resultOf(await this.#with(text, values, options, (channel) => channel.query(text, values, arrays)))
+    return this.#resultOf(await this.#with(text, values, options, (channel) => channel.query(text, values, arrays)))
   }
 
   async sql<Row = AnyRow>(strings: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]> {
@@ -145,7 +153,9 @@ export abstract class Statements extends ModelHandles implements Queryable {
   }
 
   async script(text: string): Promise<QueryResult<AnyRow>[]> {
-    return this.#with(text, [], {}, async (channel) => (await channel.script(text)).map(resultOf))
+    return this.#with(text, [], {}, async (channel) =>
+      (await channel.script(text)).map((result) => this.#resultOf(result)),
+    )
   }
 
   async *cursor<Row = AnyRow>(

@@ -46,6 +46,11 @@ export class ChannelTransaction extends Statements implements Transaction {
     return this.#open
   }
 
+  /** Also true after a COMMIT or ROLLBACK that was sent as a statement. */
+  get hasEnded(): boolean {
+    return !this.#open || (this.#channel.status === 'I' && !this.#channel.broken)
+  }
+
   /** Runs the body of `transaction()`. */
   run<T>(body: (tx: Transaction) => Promise<T>): Promise<T> {
     return this.selfDeadlocks?.run(this.#channel, () => body(this)) ?? body(this)

@@ -20,6 +20,11 @@ export class BrowserRows {
     return this.#digests === undefined ? undefined : shortHash(this.#digests)
   }
 
+  /** The encoded rows of the first result, until `takeEdits`. */
+  get firstResult(): readonly string[] | undefined {
+    return this.#digests === undefined ? (this.#unsent as string[] | undefined) : undefined
+  }
+
   /** As `ResultSink.show`. Throws for a value without a JSON form, which an ORM's custom type may be. */
   update(rows: readonly (object | number)[]): void {
     const previous = this.#unsent

@@ -1,6 +1,7 @@
 /** The named queries of a live handler, and their types. */
 import type { AnyRow, LiveOptions, OrmQuery, RowOf } from '../client.ts'
 import { renderTemplate } from '../values/sql-template.ts'
+import type { Mutation } from './mutations.ts'
 import type { NodeRequest } from './node-adapter.ts'
 
 export interface LiveUser extends Pick<LiveOptions, 'settings'> {
@@ -63,12 +64,21 @@ export function withArgs(
   build: (args: unknown, user: unknown) => Statement,
 ): QueryWithArgs<unknown, unknown, Statement> {
   const parse: QueryWithArgs<unknown, unknown, Statement> = async (user, input) => {
-    const result: Validated<unknown> =
-      '~standard' in schema ? await schema['~standard'].validate(input) : { value: await schema(input) }
-    if (result.issues !== undefined) throw new TypeError('invalid arguments', { cause: result.issues })
-    return () => build(result.value, user)
+    const args = await parseArgs(schema, input)
+    return () => build(args, user)
   }
   return Object.assign(parse, { takesArgs: true })
+}
+
+/** Rejects if the input is invalid. */
+export async function parseArgs(
+  schema: StandardSchema<unknown, unknown> | ((input: unknown) => unknown),
+  input: unknown,
+): Promise<unknown> {
+  const result: Validated<unknown> =
+    '~standard' in schema ? await schema['~standard'].validate(input) : { value: await schema(input) }
+  if (result.issues !== undefined) throw new TypeError('invalid arguments', { cause: result.issues })
+  return result.value
 }
 
 /** A function of the user, or the result of `withArgs`. The first is not async: awaiting Drizzle's builder would run it. */
@@ -82,7 +92,7 @@ export type TypesOf<Queries> = {
     : { args: undefined; row: Queries[Name] extends (user: never) => infer Query ? RowOfStatement<Query> : never }
 }
 
-export interface LiveHandlerOptions<User extends LiveUser, Queries> {
+export interface LiveHandlerOptions<User extends LiveUser, Queries, Mutations = unknown> {
   /**
    * Returns the request's user, or nothing for 401. It is called again with the same request while the stream lasts, and the
    * queries are then built again.
@@ -93,7 +103,13 @@ export interface LiveHandlerOptions<User extends LiveUser, Queries> {
     incoming?: NodeRequest,
   ) => User | null | undefined | Promise<User | null | undefined>
   readonly queries: Queries & Record<string, Definition<User>>
-  /** The time between those calls. Default 30,000. */
+  /** The writes of offline devices. Each is `(tx, user) => …`, or the result of `mutation`. */
+  readonly mutations?: Mutations & Record<string, Mutation<never, User>>
+  /** The devices that are served at once. Keep it below the client's `maxSessions`. Default 4. */
+  readonly maxConcurrentMutations?: number
+  /** A device's record is deleted this long after its last request. Default 90. */
+  readonly deviceExpiryDays?: number
+  /** The time between the calls of `authenticate`. Default 30,000. */
   readonly recheckMs?: number
   /** Over all of a user's streams at this handler. Default 100. */
   readonly maxQueriesPerUser?: number

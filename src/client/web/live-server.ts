@@ -8,6 +8,7 @@ import { closed } from '../connection/pool.ts'
 import { compiledForm } from '../live/orm-statement.ts'
 import { digestOf, shortHash } from './browser-rows.ts'
 import type { Definition, LiveHandlerOptions, LiveUser, QueryWithArgs, Statement } from './definitions.ts'
+import { MutationRunner } from './mutation-runner.ts'
 import { type NodeRequest, requestOf } from './node-adapter.ts'
 import {
   encode,
@@ -18,15 +19,23 @@ import {
   queryKey,
   type Refusal,
 } from './protocol.ts'
-import { ResultStream, type Source } from './result-stream.ts'
+import { finiteResponse, ResultStream, type Source } from './result-stream.ts'
 import { Refused, readStreamRequest } from './stream-request.ts'
 
 const signedOut: Refusal = { status: 401, message: 'the login is missing or has expired' }
+const otherUser: Refusal = { status: 401, message: 'another user is signed in' }
 const unavailable: Refusal = { status: 503, message: 'the server cannot serve live queries now' }
 
 const identityOf = ({ id, role, settings }: LiveUser): string => encode([id, role, settings])
 const remainingMs = ({ expiresAt = Number.POSITIVE_INFINITY }: LiveUser): number => Number(expiresAt) - wallMs()
 const refused = ({ status, message, query }: Refusal): Refused => new Refused(status, message, query)
+
+function requireIdentity(user: LiveUser): void {
+  if (user?.role === undefined || user.id === undefined)
+    throw new DbError('invalid_parameter_value', 'a user needs an "id" and a "role"', {
+      hint: 'Name a role to which row security applies.',
+    })
+}
 
 function unread(request: Request, body: string): Request {
   const { url, method, headers, bodyUsed } = request
@@ -42,14 +51,16 @@ export class LiveServer<User extends LiveUser> {
   readonly #streams = new Map<string, Map<string, ResultStream>>()
   /** For each request that has no stream yet: the users who were disconnected since it arrived. */
   readonly #opening = new Set<Set<string>>()
+  readonly #mutations: MutationRunner<User>
   #isClosed = false
 
   constructor(db: Client, options: Options<User>) {
     this.#db = db
     this.#options = options
+    this.#mutations = new MutationRunner(db, options)
   }
 
-  /** Returns a stream, or a refusal. */
+  /** Returns a stream, or a whole response. */
   async respond(request: Request, incoming?: NodeRequest): Promise<ResultStream | Response> {
     const disconnected = new Set<string>()
     this.#opening.add(disconnected)
@@ -85,15 +96,16 @@ export class LiveServer<User extends LiveUser> {
     await Promise.all(
       [...this.#streams.values()].flatMap((streams) => Array.from(streams.values(), (one) => one.end())),
     )
+    await this.#mutations.settled()
   }
 
   async #open(
     request: Request,
     incoming: NodeRequest | undefined,
     disconnected: ReadonlySet<string>,
-  ): Promise<ResultStream> {
+  ): Promise<ResultStream | Response> {
     if (this.#isClosed) throw refused(unavailable)
-    const { client, queries, text } = await readStreamRequest(request)
+    const { client, queries, device, text } = await readStreamRequest(request)
     // On Node a stream keeps no web request, which would be a fifth of its memory.
     const current = incoming === undefined ? unread.bind(undefined, request, text) : () => requestOf(incoming, text)!
     const authenticate = async (): Promise<User | undefined> => {
@@ -103,13 +115,27 @@ export class LiveServer<User extends LiveUser> {
     const user = await authenticate()
     if (user === undefined) throw refused(signedOut)
     const id = String(user.id)
-    this.#requireQuota(id, client, queries.length)
-    const sources = await this.#buildAll(user, queries)
-    if (this.#isClosed || disconnected.has(id)) throw refused(unavailable)
-    // The user's other requests may have been admitted meanwhile.
-    this.#requireQuota(id, client, queries.length)
-    const stream = new ResultStream(queries, (error, i) => this.#refusalOf(error, i, queries[i].args !== undefined))
-    stream.follow(sources)
+    const isWanted = (): boolean => !this.#isClosed && !disconnected.has(id)
+    if (device === undefined) this.#requireQuota(id, client, queries.length)
+    else if (device.user !== id) throw refused(otherUser)
+    else requireIdentity(user)
+    const mayRun = (): boolean => isWanted() && !request.signal.aborted && remainingMs(user) > 0
+    const acknowledgement = device && (await this.#mutations.run(user, device, text.length, mayRun))
+    const built = await this.#buildAll(user, queries.slice(0, this.#freeQueries(id, client)))
+    if (!isWanted()) throw refused(unavailable)
+    // The user's other requests may have been admitted meanwhile. A device needs its acknowledgement in any case.
+    if (device === undefined) this.#requireQuota(id, client, queries.length)
+    const admitted = Math.min(built.length, this.#freeQueries(id, client))
+    if (acknowledgement !== undefined && admitted === 0) {
+      const errors = queries.map((_, query) => ({ error: this.#refusalOf(this.#overQuota(), query) }))
+      return finiteResponse([{ device: acknowledgement }, ...errors])
+    }
+    const stream = new ResultStream(
+      queries,
+      (error, i) => this.#refusalOf(error, i, queries[i].args !== undefined),
+      acknowledgement && { acknowledgement, seed: device.seed, admitted },
+    )
+    stream.follow(queries.map((_, i) => (i < admitted ? built[i] : { status: 'rejected', reason: this.#overQuota() })))
     const streams = this.#streams.get(id) ?? new Map<string, ResultStream>()
     // The new stream has joined the subscriptions that the two have in common, so these are not loaded again.
     void streams.get(client)?.end()
@@ -121,15 +147,23 @@ export class LiveServer<User extends LiveUser> {
     })
     request.signal.addEventListener('abort', () => void stream.end())
     if (request.signal.aborted) void stream.end()
-    this.#supervise(stream, queries, user, authenticate)
+    this.#supervise(stream, queries.slice(0, admitted), user, authenticate)
     return stream
   }
 
-  #requireQuota(user: string, client: string, wanted: number): void {
-    const { maxQueriesPerUser } = this.#options
-    let free = maxQueriesPerUser
+  #freeQueries(user: string, client: string): number {
+    let free = this.#options.maxQueriesPerUser
     for (const [other, { size }] of this.#streams.get(user) ?? []) if (other !== client) free -= size
-    if (wanted > free) throw new Refused(429, `a user may have ${maxQueriesPerUser} live queries`, free)
+    return free
+  }
+
+  #overQuota(query?: number): Refused {
+    return new Refused(429, `a user may have ${this.#options.maxQueriesPerUser} live queries`, query)
+  }
+
+  #requireQuota(user: string, client: string, wanted: number): void {
+    const free = this.#freeQueries(user, client)
+    if (wanted > free) throw this.#overQuota(free)
   }
 
   #buildAll(user: User, queries: readonly QueryRequest[]): Promise<PromiseSettledResult<Source>[]> {
@@ -139,10 +173,7 @@ export class LiveServer<User extends LiveUser> {
   async #build(user: User, { name, args }: QueryRequest): Promise<Source> {
     const { queries } = this.#options
     if (!Object.hasOwn(queries, name)) throw new Refused(400, 'unknown query')
-    if (user?.role === undefined || user.id === undefined)
-      throw new DbError('invalid_parameter_value', 'a user needs an "id" and a "role"', {
-        hint: 'Name a role to which row security applies.',
-      })
+    requireIdentity(user)
     const definition = queries[name]
     const refuseArgs = (cause?: unknown): never => {
       throw new Refused(400, invalidArguments, undefined, cause)

@@ -15,6 +15,8 @@ export interface QueryRequest {
   readonly args?: unknown
   /** Identifies the rows that the browser already has. */
   readonly digest?: string
+  /** Of an offline device's rows. */
+  readonly sketch?: Uint8Array
 }
 
 export interface StreamRequest {

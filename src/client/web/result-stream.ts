@@ -7,7 +7,9 @@ import type { LiveQuery } from '../client.ts'
 import type { ResultSink } from '../live/forwarded-query.ts'
 import type { LiveResults } from '../live/live-query.ts'
 import { BrowserRows } from './browser-rows.ts'
-import { encode, type QueryRequest, type Refusal, type StreamEvent, version } from './protocol.ts'
+import type { Acknowledgement, DeviceEvent } from './device-protocol.ts'
+import { encode, type QueryRequest, type Refusal, version } from './protocol.ts'
+import { resumeFrom } from './row-sketch.ts'
 
 /** The most that one read hands to the HTTP server, which keeps it until the browser takes it. */
 const chunkBytes = 64 * 1024
@@ -32,10 +34,28 @@ export interface Outlet {
   close(): void
 }
 
+/** The part of a response that only an offline device gets. */
+export interface DeviceResponse {
+  readonly acknowledgement: Acknowledgement
+  readonly seed: number
+  /** The number of its queries that fit the user's quota. */
+  readonly admitted: number
+}
+
+const greeting = `: version ${version}\n\n`
+
+/** A response that ends after these events. */
+export const finiteResponse = (events: readonly DeviceEvent[]): Response =>
+  new Response(greeting + events.map((event) => eventText(event)).join(''), { headers: streamHeaders })
+
 interface Slot {
   readonly index: number
   /** Identifies the rows that the browser had when it asked. */
   readonly known: string | undefined
+  /** Of a device's rows, until the first result. */
+  sketch: Uint8Array | undefined
+  /** The device has been asked for a larger sketch. */
+  isAbandoned?: boolean
   source?: string
   /** The running query. The sinks of earlier ones are ignored. */
   sink?: ResultSink
@@ -59,16 +79,28 @@ export class ResultStream {
   #rest: Uint8Array | undefined
   #outlet: Outlet | undefined
   /** The output from before `connect`. */
-  #prelude = `: version ${version}\n\n`
+  #prelude = greeting
+  readonly #seed: number
   #isOpen = true
   #isReading = false
   /** The results of one commit arrive within a turn of the event loop. Nothing is sent until it is over. */
   #isGathering = false
 
-  constructor(queries: readonly QueryRequest[], refusalOf: (error: unknown, query: number) => Refusal) {
-    this.#slots = queries.map(({ digest }, index) => ({ index, known: digest, rows: new BrowserRows() }))
+  constructor(
+    queries: readonly QueryRequest[],
+    refusalOf: (error: unknown, query: number) => Refusal,
+    device?: DeviceResponse,
+  ) {
+    this.#slots = queries.map(({ digest, sketch }, index) => ({
+      index,
+      known: digest,
+      sketch: device && sketch,
+      rows: new BrowserRows(),
+    }))
+    this.#seed = device?.seed ?? 0
+    if (device !== undefined) this.#prelude += eventText({ device: device.acknowledgement })
     this.#refusalOf = refusalOf
-    this.size = queries.length
+    this.size = device?.admitted ?? queries.length
     this.ended = this.#ended.promise
   }
 
@@ -100,7 +132,7 @@ export class ResultStream {
   follow(sources: readonly PromiseSettledResult<Source>[]): void {
     for (const slot of this.#slots) {
       const built = sources[slot.index]
-      if (!this.isOpen || slot.refusal !== undefined) continue
+      if (!this.isOpen || slot.refusal !== undefined || slot.isAbandoned) continue
       if (built.status === 'rejected') this.#fail(slot, built.reason)
       else if (built.value.digest !== slot.source) this.#start(slot, built.value)
     }
@@ -179,10 +211,11 @@ export class ResultStream {
     if (!this.#isReading) return
     if (this.#rest !== undefined) return this.#write(this.#rest)
     if (this.#isGathering || this.#unsent.size === 0) return
-    const events = [...this.#unsent].flatMap(nextEvent)
+    const events = [...this.#unsent].flatMap((slot) => nextEvent(slot, this.#seed))
+    for (const slot of this.#unsent) if (slot.isAbandoned) void this.#stop(slot)
     this.#unsent.clear()
-    const texts = events.map(({ event, edits }, i) =>
-      eventText({ ...event, more: i < events.length - 1 || undefined }, edits),
+    const texts = events.map(({ event, edits, field }, i) =>
+      eventText({ ...event, more: i < events.length - 1 || undefined }, edits, field),
     )
     if (texts.length > 0) this.#write(Buffer.from(texts.join('')))
   }
@@ -196,20 +229,27 @@ export class ResultStream {
 }
 
 /** @param edits the event's rows, as JSON */
-function eventText(event: StreamEvent, edits?: string): string {
-  return `data: ${edits === undefined ? encode(event) : `${encode(event).slice(0, -1)},"rows":${edits}}`}\n\n`
+function eventText(event: DeviceEvent & { more?: true }, edits?: string, field = 'rows'): string {
+  return `data: ${edits === undefined ? encode(event) : `${encode(event).slice(0, -1)},"${field}":${edits}}`}\n\n`
 }
 
 /** Returns no event if the browser already has the query's state. */
-function nextEvent(slot: Slot): { event: StreamEvent; edits?: string }[] {
-  const { index, refusal, rows, isStale, isShownStale } = slot
+function nextEvent(slot: Slot, seed: number): { event: DeviceEvent; edits?: string; field?: string }[] {
+  const { index, refusal, rows, isStale, isShownStale, sketch } = slot
   if (refusal !== undefined) return [{ event: { error: refusal } }]
+  const { firstResult } = rows
+  slot.sketch = undefined
   const edits = rows.takeEdits()
   if (edits === undefined && isStale === isShownStale) return []
   slot.isShownStale = isStale
   const digest = rows.digest!
   const isKnown = isShownStale === undefined && digest === slot.known
-  return [{ event: { query: index, digest, stale: isStale || undefined }, edits: isKnown ? undefined : edits }]
+  const event = { query: index, digest, stale: isStale || undefined } as const
+  if (isKnown || !sketch || !firstResult) return [{ event, edits: isKnown ? undefined : edits }]
+  const resumed = resumeFrom(sketch, seed, firstResult)
+  if (typeof resumed === 'string') return [{ event, edits: resumed, field: 'resumed' }]
+  slot.isAbandoned = true
+  return [{ event: { query: index, cells: resumed } }]
 }
 
 function forward(source: Source, sink: ResultSink): Slot['live'] {

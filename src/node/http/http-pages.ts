@@ -5,6 +5,7 @@
  *   GET  /status         Node and cluster status, as JSON
  *   POST /decommission   Decommissions the node in the body, {"node": 3}; 202 once it has started
  *
+ *   /sql, /v2                                      SQL over HTTP and WebSocket (wire/http/sql)
  *   /, /_console/…                                 the web console (wire/http/console)
  *   /db, /db/…, /{name}/{view}, /openapi.json      event databases (wire/http)
  *   /broker/v1/topics/…                            broker topics (wire/http)
@@ -14,6 +15,7 @@
 
 import { type FastifyInstance, type FastifyReply, fastify, type RouteShorthandOptions } from 'fastify'
 import { DbError } from '../../base/index.ts'
+import { MemoryAccount } from '../../base/memory-account.ts'
 import { TopicStore } from '../../events/topics/topic-store.ts'
 import { consoleAssets } from '../../io/node/console-assets.ts'
 import type { TransactionStore } from '../../transaction/index.ts'
@@ -25,7 +27,10 @@ import type { ConsolePort } from '../../wire/http/console/port.ts'
 import { BrowserSessions } from '../../wire/http/console/sessions.ts'
 import { type EventPort, eventPort } from '../../wire/http/index.ts'
 import { sendError } from '../../wire/http/reply.ts'
+import { queryRoutes } from '../../wire/http/sql/query-routes.ts'
+import { type Upgrade, websocketTunnel } from '../../wire/http/sql/websocket-tunnel.ts'
 import { topicRoutes } from '../../wire/http/topic-routes.ts'
+import type { PgServer } from '../../wire/index.ts'
 import { tokenOf } from '../../wire/sync/bearer-token.ts'
 import { operatorFileHeader } from '../operator-file.ts'
 
@@ -41,11 +46,16 @@ export interface HttpPages {
   /** Throws cannot_connect_now while the node is starting or stopping. */
   store(): TransactionStore
   readonly console: ConsolePort
+  readonly sql: PgServer
 }
+
+/** Limit: the memory of SQL requests, results and WebSocket messages that are held whole. */
+const maxHeldSqlBytes = 256 * 1024 * 1024
 
 declare module 'fastify' {
   interface FastifyInstance {
     readonly consoleSessions: BrowserSessions
+    readonly sqlTunnel: Upgrade
   }
 }
 
@@ -114,6 +124,14 @@ export async function openPages(pages: HttpPages, events: EventPort): Promise<Fa
   await app.register(apiRoutes, { port: pages.console, sessions, events })
   await app.register(pageRoutes, { io: pages.console.io, assets: consoleAssets })
   await app.register(eventPort, events)
+  const sql = {
+    server: pages.sql,
+    log: events.log,
+    origins: events.origins,
+    memory: new MemoryAccount(maxHeldSqlBytes),
+  }
+  await app.register(queryRoutes, sql)
+  app.decorate('sqlTunnel', websocketTunnel(sql))
   let topicStore: TopicStore | undefined
   const topics = () => {
     const store = pages.store()

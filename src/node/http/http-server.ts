@@ -57,7 +57,7 @@ function upgradingOnly(accepts: (request: IncomingMessage) => boolean): typeof I
   }
 }
 
-export type Probes = Pick<HttpPages, 'unready' | 'failing'>
+export type Probes = Pick<HttpPages, 'unready' | 'failing'> & Partial<Pick<HttpPages, 'sql'>>
 
 export class HttpServer {
   readonly #server: Server
@@ -67,6 +67,7 @@ export class HttpServer {
   #pages: Promise<FastifyInstance> | undefined
 
   private constructor({ tls, hosts }: HttpListener, pages: Probes, load: () => Promise<FastifyInstance>) {
+    const isSqlTunnel = (url: string): boolean => pages.sql !== undefined && /^\/v2($|\?)/.test(url)
     const options = {
       keepAliveTimeout: keepAliveMs,
       // TCP keepalive frees the WebSockets of clients that vanished.
@@ -76,7 +77,7 @@ export class HttpServer {
       IncomingMessage: upgradingOnly(
         ({ method, url, headers }) =>
           method === 'GET' &&
-          url!.startsWith('/db/') &&
+          (url!.startsWith('/db/') || isSqlTunnel(url!)) &&
           headers.upgrade?.toLowerCase() === 'websocket' &&
           isAllowedHost(hosts, headers.host),
       ),
@@ -103,7 +104,11 @@ export class HttpServer {
     this.#server.on('upgrade', (request: IncomingMessage, socket, head) => {
       // Node has removed its own listener: a reset while the pages load would be an uncaught error.
       socket.on('error', () => socket.destroy())
-      void this.#opened().then((app) => app.server.emit('upgrade', request, socket, head))
+      void this.#opened().then((app) =>
+        isSqlTunnel(request.url!)
+          ? app.sqlTunnel(request, socket, head)
+          : app.server.emit('upgrade', request, socket, head),
+      )
     })
     this.#load = load
   }

@@ -56,6 +56,28 @@ export class SaslExchange {
   }
 }
 
+/** The cleartext password method, for a connection through the HTTP port. Its clients send the password without waiting. */
+export class PasswordExchange {
+  readonly #check: (password: string) => void
+
+  constructor(check: (password: string) => void) {
+    this.#check = check
+  }
+
+  offer(out: ByteWriter): void {
+    respond(out, authentication.cleartext, '')
+  }
+
+  take(frame: FrameReader): boolean {
+    if (frame.type !== frontend.password)
+      throw new DbError('protocol_violation', `expected password response, got message type ${frame.type}`)
+    const body = new BodyReader()
+    body.open(frame)
+    this.#check(body.cstring())
+    return true
+  }
+}
+
 function respond(out: ByteWriter, kind: number, data: string): void {
   const at = begin(out, backend.authentication)
   out.u32(kind)

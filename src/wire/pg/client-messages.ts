@@ -125,6 +125,12 @@ export function writeCopyFail(out: ByteWriter, reason: string): void {
   end(out, at)
 }
 
+export function writePassword(out: ByteWriter, password: string): void {
+  const at = begin(out, frontend.password)
+  out.cstring(password)
+  end(out, at)
+}
+
 /** SASLInitialResponse when a mechanism is named, else SASLResponse. */
 export function writeSasl(out: ByteWriter, mechanism: string | undefined, data: string): void {
   const at = begin(out, frontend.password)

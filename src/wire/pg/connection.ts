@@ -14,7 +14,7 @@ import { asDbError, DbError, END, knobs, type Step, WAIT, YIELD } from '../../ba
 import type { Io, SecureSocket, Socket, Task, TlsServerOptions } from '../../io/index.ts'
 import { firstCertificate, parseVerifier, ScramServer, serverEndPoint } from '../../security/index.ts'
 import type { SqlDatabase, SqlSession } from '../../sql/session-api.ts'
-import { SaslExchange } from './authentication.ts'
+import { PasswordExchange, SaslExchange } from './authentication.ts'
 import { Conversation } from './conversation.ts'
 import { FrameReader } from './frames.ts'
 import { type Condition, conditionCodes } from './health-check.ts'
@@ -37,6 +37,8 @@ export interface ConnectionContext {
   /** Whether this peer must show a password, and whether it must use TLS. */
   needsPassword(address: string, user: string): boolean
   needsTls(address: string): boolean
+  /** Set for a connection through the HTTP port, which always sends its password. Throws invalid_password. */
+  readonly checkPassword?: (user: string, password: string, verifier: string | undefined) => void
   readonly operatorPassword: string | undefined
   /** The path of the file with that password, if this peer may learn it. */
   operatorFile(address: string): string | undefined
@@ -78,7 +80,7 @@ export class Connection {
   #fresh = true
   #firstMessages = 0
   #startup: StartupMessage | undefined
-  #exchange: SaslExchange | undefined
+  #exchange: SaslExchange | PasswordExchange | undefined
   #session: SqlSession | undefined
   #conversation: Conversation | undefined
   /** Input waits for the next round. */
@@ -420,8 +422,20 @@ export class Connection {
     const context = this.#context
     if (!this.#secure && context.needsTls(this.#address)) {
       throw new DbError('invalid_authorization_specification', 'this server accepts TLS connections only', {
-        hint: 'Connect with sslmode=require or stronger.',
+        hint: context.checkPassword
+          ? 'Give the node a certificate in "httpTls", and connect with https: or wss:.'
+          : 'Connect with sslmode=require or stronger.',
       })
+    }
+    const { checkPassword } = context
+    if (checkPassword !== undefined) {
+      const { user } = startup
+      this.#phase = 'authenticating'
+      this.#exchange = new PasswordExchange((password) =>
+        checkPassword(user, password, context.database.verifier(user)),
+      )
+      this.#exchange.offer(this.#outbox.writer)
+      return
     }
     if (!context.needsPassword(this.#address, startup.user)) {
       this.#openSession()

@@ -47,6 +47,11 @@ export interface PgServerOptions {
   readonly insecure?: boolean
 }
 
+/** A connection through the HTTP port. */
+export interface Tunnel extends Required<Pick<ConnectionContext, 'checkPassword'>> {
+  readonly isEncrypted: boolean
+}
+
 export interface PgServerStats {
   readonly connections: number
   readonly connectionsAccepted: number
@@ -94,6 +99,7 @@ export class PgServer {
   readonly #listeners: readonly Listener[]
   /** Serves a connection of the directory's owner, who needs no password. */
   readonly acceptOwner: (socket: Socket) => void
+  readonly acceptTunnel: (socket: Socket, tunnel: Tunnel) => void
   #database: SqlDatabase | undefined
   spreader: SessionSpreader | undefined
   #accepted = 0
@@ -101,8 +107,14 @@ export class PgServer {
   #stopping = false
   #empty: (() => void) | undefined
 
-  private constructor(options: PgServerOptions, listeners: readonly Listener[], acceptOwner: (socket: Socket) => void) {
+  private constructor(
+    options: PgServerOptions,
+    listeners: readonly Listener[],
+    acceptOwner: (socket: Socket) => void,
+    acceptTunnel: PgServer['acceptTunnel'],
+  ) {
     this.acceptOwner = acceptOwner
+    this.acceptTunnel = acceptTunnel
     this.#options = options
     this.#listeners = listeners
     this.#database = options.database
@@ -141,6 +153,13 @@ export class PgServer {
       left: (connection) => server!.#leaving.delete(connection),
     }
     const ownerContext: ConnectionContext = Object.create(context, { needsPassword: { value: () => false } })
+    const tunnelContext = ({ isEncrypted, checkPassword }: Tunnel): ConnectionContext =>
+      Object.create(context, {
+        tls: { value: undefined },
+        needsTls: { value: (address: string) => !isEncrypted && context.needsTls(address) },
+        checkPassword: { value: checkPassword },
+        operatorFile: { value: () => undefined },
+      })
     const acceptIn = (context: ConnectionContext) => (socket: Socket) => {
       if (server === undefined || server.#stopping || server.#connections.size >= maxConnections + pendingConnections) {
         socket.destroy()
@@ -156,7 +175,9 @@ export class PgServer {
     const { sharedPort, io } = options
     const accept = acceptIn(context)
     const listeners = sharedPort ? [sharedPort.listen(accept)] : await listenForClients(io.network, options, accept)
-    server = new PgServer(options, listeners, acceptIn(ownerContext))
+    server = new PgServer(options, listeners, acceptIn(ownerContext), (socket, tunnel) =>
+      acceptIn(tunnelContext(tunnel))(socket),
+    )
     return server
   }
 

@@ -13,6 +13,7 @@ import {
   macText,
   maskedBytes,
   parseAddress,
+  rightAddress,
   widenedMac,
 } from '../types/network.ts'
 import type { Value } from '../types/type.ts'
@@ -89,7 +90,7 @@ const network = ofAddress(({ bytes, bits }) => cidr(maskedBytes(bytes, bits), bi
 function bitwise(name: string, operation: (a: number, b: number) => number): FunctionCode {
   return (left: string, right: string) => {
     const a = read(left)
-    const b = read(right)
+    const b = rightAddress(right)
     if (a.bytes.length !== b.bytes.length) {
       throw new DbError('invalid_parameter_value', `cannot ${name} inet values of different sizes`)
     }
@@ -102,7 +103,7 @@ function bitwise(name: string, operation: (a: number, b: number) => number): Fun
 
 function merge(left: string, right: string): string {
   const a = read(left)
-  const b = read(right)
+  const b = rightAddress(right)
   if (a.bytes.length !== b.bytes.length) {
     throw new DbError('invalid_parameter_value', 'cannot merge addresses from different families')
   }
@@ -169,12 +170,12 @@ export const networkCode: Record<string, FunctionCode> = {
       ),
     ),
   ),
-  network_sub: (a: string, b: string) => within(read(a), read(b), true),
-  network_subeq: (a: string, b: string) => within(read(a), read(b), false),
-  network_sup: (a: string, b: string) => within(read(b), read(a), true),
-  network_supeq: (a: string, b: string) => within(read(b), read(a), false),
-  network_overlap: (a: string, b: string) => overlaps(read(a), read(b)),
-  inet_same_family: (a: string, b: string) => read(a).bytes.length === read(b).bytes.length,
+  network_sub: (a: string, b: string) => within(read(a), rightAddress(b), true),
+  network_subeq: (a: string, b: string) => within(read(a), rightAddress(b), false),
+  network_sup: (a: string, b: string) => within(rightAddress(b), read(a), true),
+  network_supeq: (a: string, b: string) => within(rightAddress(b), read(a), false),
+  network_overlap: (a: string, b: string) => overlaps(read(a), rightAddress(b)),
+  inet_same_family: (a: string, b: string) => a.includes(':') === b.includes(':'),
   inet_merge: merge,
   inet_abbrev: (a: string) => a,
   cidr_abbrev: abbreviateCidr,
@@ -201,7 +202,7 @@ export const networkCode: Record<string, FunctionCode> = {
   'int8pl_inet(int8,inet)': (by: Int8, a: string) => offset(read(a), by),
   inetmi(left: string, right: string) {
     const a = read(left)
-    const b = read(right)
+    const b = rightAddress(right)
     if (a.bytes.length !== b.bytes.length) {
       throw new DbError('invalid_parameter_value', 'cannot subtract inet values of different sizes')
     }

@@ -10,6 +10,7 @@
 
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
+import { lastParsed } from '../regexp/parse-cache.ts'
 import { BaseType, invalidSyntax, shortData, type TypeFacts, writeInteger } from './base-type.ts'
 import { scratch, takeText } from './scratch.ts'
 import type { TypeContext } from './type.ts'
@@ -91,6 +92,9 @@ export function parseAddress(text: string, cidr = false): Address | undefined {
   const bits = decimal(text, end + 1, text.length)
   return bits <= bytes.length * 8 ? { bytes, bits: bits | 0 } : undefined
 }
+
+/** Parses an operator's right operand, which is usually a constant. */
+export const rightAddress = lastParsed((text): Address => parseAddress(text)!)
 
 /** The classful mask of an abbreviated IPv4 network. */
 function classBits(bytes: readonly number[], parts: number): number {
@@ -225,7 +229,7 @@ export class InetType extends BaseType {
   }
 
   override compare(a: string, b: string): number {
-    return compareAddresses(parseAddress(a)!, parseAddress(b)!)
+    return compareAddresses(parseAddress(a)!, rightAddress(b))
   }
 
   override encodeKey(value: string, out: ByteWriter): void {

@@ -19,7 +19,6 @@ import {
   daysOf,
   isInfinite,
   isoWeek,
-  isoWeekStart,
   julianEpoch,
   type Micros,
   microsOf,
@@ -314,10 +313,8 @@ function truncateLocal(unit: Unit, name: string, value: Micros, typeName: string
       return microsOf(day, time - (time % 3600e6))
     case 'day':
       return microsOf(day, 0)
-    case 'week': {
-      const iso = isoWeek(day)
-      return microsOf(isoWeekStart(iso.year, iso.week), 0)
-    }
+    case 'week':
+      return microsOf(day - ((weekday(day) + 6) % 7), 0)
     case 'month':
       return microsOf(daysOf(year, month, 1), 0)
     case 'quarter':

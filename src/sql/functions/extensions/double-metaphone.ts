@@ -6,6 +6,9 @@
  * Source: Lawrence Philips, The Double Metaphone Search Algorithm, C/C++ Users Journal, June 2000. Letters are bytes of
  * UTF-8, as in PostgreSQL's fuzzystrmatch.
  */
+import { utf8Bytes } from '../../types/scratch.ts'
+import { decodeLatin1 } from '../../types/string/code-points.ts'
+import { caseRules } from '../../types/string/letter-case.ts'
 
 export type Codes = readonly [primary: string, secondary: string]
 
@@ -232,8 +235,7 @@ function soundZ(w: Word): number {
 }
 
 export function doubleMetaphone(text: string): Codes {
-  const bytes = Buffer.from(text).toString('latin1')
-  const w = new Word(bytes.replace(/[a-z]+/g, (letters) => letters.toUpperCase()))
+  const w = new Word(decodeLatin1(utf8Bytes(caseRules.ascii.upper(text))))
   if (w.begins('GN', 'KN', 'PN', 'WR', 'PS')) w.at = 1
   if (w.begins('X')) w.at = w.add('S', 1)
   while (w.at <= w.last && (w.primary.length < longest || w.secondary.length < longest))

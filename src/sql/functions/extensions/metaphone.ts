@@ -5,6 +5,7 @@
  *
  * Source: Lawrence Philips, Hanging on the Metaphone, Computer Language, December 1990, with PostgreSQL's additions.
  */
+import { caseRules } from '../../types/string/letter-case.ts'
 
 /** A word and a place in it; letters beyond its ends are ''. */
 interface Place {
@@ -74,7 +75,7 @@ function beginning(p: Place): readonly [sound: string, letters: number] {
 
 /** @param most letters of the answer */
 export function metaphone(text: string, most: number): string {
-  const word = text.replace(/[a-z]+/g, (letters) => letters.toUpperCase())
+  const word = caseRules.ascii.upper(text)
   const start = word.search(/[A-Z]/)
   if (start < 0) return ''
   const [first, used] = beginning({ word, at: start })
@@ -82,7 +83,7 @@ export function metaphone(text: string, most: number): string {
   for (let at = start + used; at < word.length && out.length < most; at++) {
     const c = word[at]
     // Of two that are the same the first counts, but for CC.
-    if (!/[A-Z]/.test(c) || (c === word[at - 1] && c !== 'C')) continue
+    if (c < 'A' || c > 'Z' || (c === word[at - 1] && c !== 'C')) continue
     const sound = oneOf(unchanged, c) ? c : (rules[c]?.({ word, at }) ?? '')
     out += typeof sound === 'string' ? sound : sound[0]
     if (typeof sound !== 'string') at += sound[1]

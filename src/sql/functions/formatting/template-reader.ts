@@ -88,15 +88,13 @@ const calendarFields: Partial<Record<DatePattern, FieldName>> = {
   J: 'julian',
 }
 
-const integer = /\s*[+-]?\d+/y
-
 export class TemplateReader {
   readonly #text: string
   readonly #nodes: readonly TemplateNode[]
   #at = 0
   /** Whether the gap before the current field ended in a minus that the template has no literal for. */
   #spareMinus = false
-  readonly fields = new Map<FieldName, number>()
+  readonly fields: Partial<Record<FieldName, number>> = {}
   yearDigits = 4
   iso = false
   gregorian = false
@@ -160,20 +158,19 @@ export class TemplateReader {
   }
 
   #field(node: PatternNode, index: number): void {
-    const number = (name: FieldName) => this.#set(name, this.#number(node, index), node)
     switch (node.pattern) {
       case 'HH':
       case 'HH12':
         this.twelveHours = true
-        return number('hour')
+        return this.#set('hour', this.#number(node, index), node)
       case 'HH24':
-        return number('hour')
+        return this.#set('hour', this.#number(node, index), node)
       case 'MI':
-        return number('minute')
+        return this.#set('minute', this.#number(node, index), node)
       case 'SS':
-        return number('second')
+        return this.#set('second', this.#number(node, index), node)
       case 'SSSS':
-        return number('daySeconds')
+        return this.#set('daySeconds', this.#number(node, index), node)
       case 'MS':
       case 'US':
       case 'FF':
@@ -247,12 +244,12 @@ export class TemplateReader {
   }
 
   #set(name: FieldName, value: number, node: PatternNode): void {
-    const before = this.fields.get(name)
+    const before = this.fields[name]
     if (before !== undefined && before !== value) {
       const detail = 'This value contradicts a previous setting for the same field type.'
       throw invalidFormat(`conflicting values for "${node.written}" field in formatting string`, detail)
     }
-    this.fields.set(name, value)
+    this.fields[name] = value
   }
 
   /** Whether the node after `index` does not begin with digits, so that a number may be as long as it is. */
@@ -267,9 +264,15 @@ export class TemplateReader {
     const width = widths[node.pattern]!
     const start = this.#at
     const open = node.fill || this.#open(index) || node.ordinal !== ''
-    const source = this.#text.slice(start, open ? undefined : start + width)
-    integer.lastIndex = 0
-    if (!integer.test(source)) {
+    const text = this.#text
+    const limit = open ? text.length : Math.min(start + width, text.length)
+    const signAt = skipBlanks(text, start)
+    const first = text[signAt] === '-' || text[signAt] === '+' ? signAt + 1 : signAt
+    let end = first
+    let size = 0
+    for (; end < limit && text.charCodeAt(end) >= 0x30 && text.charCodeAt(end) <= 0x39; end++)
+      size = size * 10 + (text.charCodeAt(end) - 0x30)
+    if (end === first) {
       const piece = this.rest.slice(0, width)
       const detail = piece.length < width && !open ? undefined : 'Value must be an integer.'
       if (piece.length < width && !open) {
@@ -281,16 +284,16 @@ export class TemplateReader {
       }
       throw invalidFormat(`invalid value "${piece}" for "${node.written}"`, detail)
     }
-    const length = integer.lastIndex
-    if (!open && length < width && source.length >= width) {
+    const length = end - start
+    if (!open && length < width && limit - start >= width) {
       throw invalidFormat(
-        `invalid value "${source}" for "${node.written}"`,
+        `invalid value "${text.slice(start, limit)}" for "${node.written}"`,
         `Field requires ${width} characters, but only ${length} could be parsed.`,
         'If your source string is not fixed-width, try using the "FM" modifier.',
       )
     }
     this.#at = start + length
-    const value = Number(source.slice(0, length))
+    const value = text[signAt] === '-' ? -size : size
     if (Math.abs(value) > 0x7fffffff) {
       throw new DbError('datetime_field_overflow', `value for "${node.written}" in source string is out of range`, {
         detail: 'Value must be in the range -2147483648 to 2147483647.',
@@ -312,8 +315,8 @@ export class TemplateReader {
     // Further digits must not be taken for the next field.
     if (this.#open(index) && /^\d/.test(this.rest)) throw outOfRange(this.#text)
     const unit = 10 ** (6 - width)
-    const before = this.fields.get('micros') ?? 0
-    this.fields.set('micros', before + Math.round(Number(match[0].padEnd(6, '0')) / unit) * unit)
+    const before = this.fields.micros ?? 0
+    this.fields.micros = before + Math.round(Number(match[0].padEnd(6, '0')) / unit) * unit
   }
 
   #word(words: readonly string[], node: PatternNode): number {

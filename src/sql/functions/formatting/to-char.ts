@@ -35,10 +35,11 @@ interface Fields {
   readonly micros: number
   readonly day: number | undefined
   readonly offset: number | undefined
-  readonly zone: string
+  /** Returns the zone's abbreviation, which is slow to find. */
+  readonly zone: (() => string) | undefined
 }
 
-function timestampFields(local: Micros, offset: number | undefined, zone: string): Fields {
+function timestampFields(local: Micros, offset: number | undefined, zone?: () => string): Fields {
   const day = dayOf(local)
   const time = timeOf(local, day)
   const civil = civilOf(day)
@@ -49,7 +50,7 @@ function timestampFields(local: Micros, offset: number | undefined, zone: string
     hour: Math.floor(time / 3600e6),
     minute: Math.floor(time / 60e6) % 60,
     second: Math.floor(time / 1e6) % 60,
-    micros: time % 1e6,
+    micros: time - Math.floor(time / 1e6) * 1e6,
     day,
     offset,
     zone,
@@ -68,19 +69,20 @@ function intervalFields(value: Interval): Fields {
     micros: micros % 1e6,
     day: undefined,
     offset: undefined,
-    zone: '',
+    zone: undefined,
   }
 }
 
 /** Zero-padded to `width`; a minus sign adds a place. */
 function padded(value: number, width: number, node: PatternNode): string {
-  const digits = String(Math.abs(value))
-  const sign = value < 0 ? '-' : ''
-  return sign + (node.fill ? digits : digits.padStart(width, '0'))
+  return (value < 0 ? '-' : '') + inWidth(Math.abs(value), node.fill ? 0 : width)
 }
+
+const twoDigits = Array.from({ length: 100 }, (_, n) => String(n).padStart(2, '0'))
 
 /** Zero-padded to `width`, a minus sign included. */
 function inWidth(value: number, width: number): string {
+  if (width === 2 && value >= 0 && value < 100) return twoDigits[value]
   return value < 0 ? `-${inWidth(-value, width - 1)}` : String(value).padStart(width, '0')
 }
 
@@ -161,7 +163,7 @@ function timePattern(node: PatternNode, f: Fields): string | undefined {
       return inCase(f.hour % 24 >= 12 ? 'P.M.' : 'A.M.', node.letters)
     case 'TZ':
       if (f.day === undefined) throw notForIntervals()
-      return inCase(f.zone, node.letters)
+      return inCase(f.zone?.() ?? '', node.letters)
     case 'TZH':
     case 'TZM':
     case 'OF':
@@ -298,13 +300,16 @@ function write(template: string, fields: Fields): string {
 export const toCharCode: Record<string, FunctionCode> = {
   timestamp_to_char(value: Micros, template: string) {
     if (template === '' || isInfinite(value)) return null
-    return write(template, timestampFields(value, undefined, ''))
+    return write(template, timestampFields(value, undefined))
   },
   timestamptz_to_char(value: Micros, template: string, context: TypeContext) {
     if (template === '' || isInfinite(value)) return null
     const zone = zoneOf(context.timeZone)
     const { local, offset } = localTime(value, zone)
-    return write(template, timestampFields(local, offset, zone.abbreviation(unixSecondsOf(value))))
+    return write(
+      template,
+      timestampFields(local, offset, () => zone.abbreviation(unixSecondsOf(value))),
+    )
   },
   interval_to_char: (value: Interval, template: string) =>
     template === '' ? null : write(template, intervalFields(value)),

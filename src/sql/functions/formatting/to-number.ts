@@ -25,12 +25,13 @@ interface Spelling {
   readonly when?: (t: NumberTemplate, number: Reading, figure: string) => boolean
 }
 
+const isDigit = (c: string): boolean => c >= '0' && c <= '9'
 const hasDigits = (n: Reading): boolean => n.whole !== '' || Boolean(n.fraction)
 const isBlank = (n: Reading): boolean => n.sign === '' && !hasDigits(n)
 
 /** Whether the template has a position left for a character. Other characters are skipped. */
 function fits(t: NumberTemplate, { fraction }: Reading, figure: string): boolean {
-  return figure === '.' ? t.decimal && fraction === undefined : /\d/.test(figure) && fraction?.length !== t.post
+  return figure === '.' ? t.decimal && fraction === undefined : isDigit(figure) && fraction?.length !== t.post
 }
 
 const pointSpellings: readonly Spelling[] = [
@@ -77,6 +78,13 @@ function read(t: NumberTemplate, text: string): Reading {
   const number: Reading = { whole: '', fraction: undefined, sign: '' }
   let at = 0
   for (const { mark } of t.places) {
+    // A digit that no sign follows has only one spelling.
+    if ((mark === '9' || mark === '0') && isDigit(text[at]) && text[at + 1] !== '+' && text[at + 1] !== '-') {
+      if (fits(t, number, text[at])) append(number, text[at])
+      at++
+      continue
+    }
+    if (at >= text.length) break
     for (const { pattern, when } of spellings[mark] ?? digitSpellings) {
       pattern.lastIndex = at
       const match = pattern.exec(text)

@@ -21,7 +21,7 @@ import type { TypeContext, Value } from '../../types/type.ts'
 import { toUtc } from '../datetime/datetime.ts'
 import type { FunctionCode } from '../function.ts'
 import { dateTemplate } from './datetime-template.ts'
-import { type FieldName, invalidFormat, outOfRange, TemplateReader } from './template-reader.ts'
+import { invalidFormat, outOfRange, TemplateReader } from './template-reader.ts'
 
 export interface TemplateResult {
   readonly kind: 'date' | 'time' | 'timetz' | 'timestamp' | 'timestamptz'
@@ -37,17 +37,14 @@ interface Assembled {
 }
 
 function timeOfReader(reader: TemplateReader, text: string): number {
-  const get = (name: FieldName) => reader.fields.get(name) ?? 0
-  let hour = get('hour')
-  let minute = get('minute')
-  let second = get('second')
-  const daySeconds = reader.fields.get('daySeconds')
+  let { hour = 0, minute = 0, second = 0 } = reader.fields
+  const daySeconds = reader.fields.daySeconds
   if (daySeconds !== undefined) {
     hour = Math.floor(daySeconds / 3600)
     minute = Math.floor(daySeconds / 60) % 60
     second = daySeconds % 60
   }
-  if (reader.twelveHours && reader.fields.has('hour')) {
+  if (reader.twelveHours && reader.fields.hour !== undefined) {
     if (hour < 1 || hour > 12) {
       throw invalidFormat(
         `hour "${hour}" is invalid for the 12-hour clock`,
@@ -59,12 +56,12 @@ function timeOfReader(reader: TemplateReader, text: string): number {
     else if (reader.afternoon !== true && hour === 12) hour = 0
   }
   if (minute < 0 || minute > 59 || second < 0 || second > 59 || hour < 0 || hour > 23) throw outOfRange(text)
-  return (hour * 60 + minute) * 60e6 + second * 1e6 + get('micros')
+  return (hour * 60 + minute) * 60e6 + second * 1e6 + (reader.fields.micros ?? 0)
 }
 
 function yearOf(reader: TemplateReader): number {
-  const century = reader.fields.get('century')
-  let year = reader.fields.get('year')
+  const century = reader.fields.century
+  let year = reader.fields.year
   if (year !== undefined) {
     // CC completes a year of one or two digits.
     if (century !== undefined && reader.yearDigits <= 2) {
@@ -92,24 +89,24 @@ function dayOfReader(reader: TemplateReader, text: string): number {
       'Do not mix Gregorian and ISO week date conventions in a formatting template.',
     )
   }
-  const julian = fields.get('julian')
+  const julian = fields.julian
   if (julian !== undefined) return julian - julianEpoch
   const year = yearOf(reader)
-  const isoWeek = fields.get('isoWeek')
+  const isoWeek = fields.isoWeek
   if (reader.iso) {
-    if (isoWeek !== undefined) return isoWeekStart(year, isoWeek) + (((fields.get('weekday') ?? 1) + 6) % 7)
-    const isoDay = fields.get('isoDay')
+    if (isoWeek !== undefined) return isoWeekStart(year, isoWeek) + (((fields.weekday ?? 1) + 6) % 7)
+    const isoDay = fields.isoDay
     if (isoDay !== undefined) return isoWeekStart(year, 1) + isoDay - 1
     return daysOf(year, 1, 1)
   }
-  const week = fields.get('week')
-  const dayOfYear = fields.get('dayOfYear') ?? (week === undefined ? undefined : (week - 1) * 7 + 1)
-  let month = fields.get('month')
-  let day = fields.get('day')
-  const monthWeek = fields.get('monthWeek')
+  const week = fields.week
+  const dayOfYear = fields.dayOfYear ?? (week === undefined ? undefined : (week - 1) * 7 + 1)
+  let month = fields.month
+  let day = fields.day
+  const monthWeek = fields.monthWeek
   if (monthWeek !== undefined) day ??= (monthWeek - 1) * 7 + 1
   if (dayOfYear !== undefined && (month === undefined || day === undefined)) {
-    if (year === 0 && !reader.bc && !fields.has('year')) {
+    if (year === 0 && !reader.bc && fields.year === undefined) {
       throw invalidFormat('cannot calculate day of year without year information')
     }
     if (dayOfYear < 1 || dayOfYear > (isLeap(year) ? 366 : 365)) throw outOfRange(text)
@@ -129,8 +126,8 @@ function assemble(text: string, template: string, isStandard = false): Assembled
   const time = timeOfReader(reader, text)
   const day = dayOfReader(reader, text)
   if (!isDate(day)) throw outOfRange(text)
-  const zoneHour = reader.fields.get('zoneHour')
-  const zoneMinute = reader.fields.get('zoneMinute')
+  const zoneHour = reader.fields.zoneHour
+  const zoneMinute = reader.fields.zoneMinute
   let offset = reader.zone?.offsetOfLocal(unixSecondsOf(microsOf(day, time))) ?? reader.offset
   if (zoneHour !== undefined || zoneMinute !== undefined) {
     offset = reader.zoneSign * ((zoneHour ?? 0) * 3600 + (zoneMinute ?? 0) * 60)

@@ -138,33 +138,26 @@ function noRowType(name: string): DbError {
   })
 }
 
+type ColumnsOf = (base: SqlRecord | null | undefined) => readonly CompositeField[]
+
 /** The columns wanted: of the composite argument type, of the row given, or of the column definition list. */
-function columnsFor(
-  site: CallSite,
-  context: TypeContext,
-  base: SqlRecord | null | undefined,
-  name: string,
-): readonly CompositeField[] {
+function columnsFor(site: CallSite, context: TypeContext, name: string): ColumnsOf {
   if (site.columns !== undefined) {
     const declared = declaredColumns(site, context, name)
-    if (base !== null && base !== undefined)
-      requireShape(
-        base,
-        declared.map((field) => field.type),
-        context,
-      )
-    return declared
+    const types = declared.map((field) => field.type)
+    return (base) => {
+      if (base !== null && base !== undefined) requireShape(base, types, context)
+      return declared
+    }
   }
   let type = context.types.type(site.argTypes[0])
   while (type instanceof DomainType) type = type.baseType
-  if (type instanceof CompositeType) return type.fields
-  if (type.name !== 'record') {
-    throw new DbError('datatype_mismatch', `first argument of ${name} must be a row type`)
-  }
-  if (base !== null && base !== undefined) {
+  return (base) => {
+    if (type instanceof CompositeType) return type.fields
+    if (type.name !== 'record') throw new DbError('datatype_mismatch', `first argument of ${name} must be a row type`)
+    if (base === null || base === undefined) throw noRowType(name)
     return base.types.map((column, i) => ({ name: base.names?.[i] ?? `f${i + 1}`, type: column, typmod: -1 }))
   }
-  throw noRowType(name)
 }
 
 /** The column definition list, which the functions without a row argument need. */
@@ -189,26 +182,31 @@ function listFrom({ json, written }: Source, name: string): Source<JsonObject>[]
 
 type Parse = (value: any) => Source
 
-/** The row as a value of the function's type, which may be a domain over a row type. */
-function checked(row: SqlRecord, { argTypes: [type] }: CallSite, context: TypeContext): SqlRecord {
-  if (context.types.type(type).kind === 'd') context.checkDomain?.(type, row)
-  return row
+/** Returns the code that fills a row. The function's type may be a domain over a row type. */
+function populating(
+  name: string,
+  code: (json: Value, base: SqlRecord | null, fill: (object: Source<JsonObject>) => SqlRecord) => Value,
+): FunctionMaker {
+  return (site, context) => {
+    const columnsOf = columnsFor(site, context, name)
+    const { kind, oid } = context.types.type(site.argTypes[0])
+    return (base: SqlRecord | null, json: Value) => {
+      const fields = columnsOf(base)
+      return code(json, base, (object) => {
+        const row = rowFromJson(object, fields, base, context)
+        if (kind === 'd') context.checkDomain?.(oid, row)
+        return row
+      })
+    }
+  }
 }
 
 function populate(name: string, parse: Parse): FunctionMaker {
-  return (site, context) => (base: SqlRecord | null, json: Value) => {
-    const fields = columnsFor(site, context, base, name)
-    if (json === null) return base
-    return checked(rowFromJson(objectFrom(parse(json), name), fields, base, context), site, context)
-  }
+  return populating(name, (json, base, fill) => (json === null ? base : fill(objectFrom(parse(json), name))))
 }
 
 function populateSet(name: string, parse: Parse): FunctionMaker {
-  return (site, context) => (base: SqlRecord | null, json: Value) => {
-    const fields = columnsFor(site, context, base, name)
-    if (json === null) return []
-    return listFrom(parse(json), name).map((item) => checked(rowFromJson(item, fields, base, context), site, context))
-  }
+  return populating(name, (json, _base, fill) => (json === null ? [] : listFrom(parse(json), name).map(fill)))
 }
 
 function toRecord(name: string, parse: Parse): FunctionMaker {

@@ -4,17 +4,32 @@
  *
  * Not here: reading (json.ts).
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import { isContainer, type Jsonb, JsonNull, JsonObject, jsonNull, objectOf } from '../../types/json/jsonb.ts'
+import { compareKeys } from '../../types/member-keys.ts'
 import type { Value } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { indexOfText, notScalar } from './json.ts'
 
-function concatenate(a: Jsonb, b: Jsonb): Jsonb {
-  if (a instanceof JsonObject && b instanceof JsonObject) {
-    return objectOf(a.keys.concat(b.keys), a.values.concat(b.values))
+/** Merges two ordered objects. The second one's value wins. */
+function merged(a: JsonObject, b: JsonObject): JsonObject {
+  const keys: string[] = []
+  const values: Jsonb[] = []
+  const left = a.keys
+  const right = b.keys
+  for (let i = 0, j = 0; i < left.length || j < right.length; ) {
+    const order = i === left.length ? 1 : j === right.length ? -1 : compareKeys(left[i], right[j])
+    keys.push(order < 0 ? left[i] : right[j])
+    values.push(order < 0 ? a.values[i] : b.values[j++])
+    if (order <= 0) i++
   }
+  return new JsonObject(keys, values)
+}
+
+function concatenate(a: Jsonb, b: Jsonb): Jsonb {
+  if (a instanceof JsonObject && b instanceof JsonObject) return merged(a, b)
   const list = (value: Jsonb) => (Array.isArray(value) ? value : [value])
   return [...list(a), ...list(b)]
 }
@@ -64,7 +79,7 @@ class PathChange {
     const at = a.indexOf(key)
     if (at < 0) {
       if (!last || this.#change === 'delete' || this.#change === 'replace') return a
-      return objectOf([...a.keys, key], [...a.values, this.#value])
+      return merged(a, new JsonObject([key], [this.#value]))
     }
     const values = a.values.slice()
     if (!last) {

@@ -7,7 +7,14 @@
 import { charge, DbError, reserve } from '../../../base/index.ts'
 import { cachedParser } from '../../regexp/parse-cache.ts'
 import { scratch, takeText } from '../../types/scratch.ts'
-import { codePointLength, isPlain, slicePoints, unitIndex, utf8Length } from '../../types/string/code-points.ts'
+import {
+  codePointLength,
+  isAscii,
+  isPlain,
+  slicePoints,
+  unitIndex,
+  utf8Length,
+} from '../../types/string/code-points.ts'
 import { caseRules } from '../../types/string/letter-case.ts'
 import { trimBlanks, truncateName } from '../../types/string/text.ts'
 import type { TypeContext } from '../../types/type.ts'
@@ -100,7 +107,7 @@ function splitPart(text: string, delimiter: string, field: number): string {
 }
 
 function reverse(text: string): string {
-  if (utf8Length(text) === text.length) {
+  if (isAscii(text)) {
     reserve(3 * text.length)
     const out = scratch()
     out.reserve(text.length)

@@ -85,6 +85,10 @@ export function utf8Length(text: string): number {
   return bits < 0x80 ? text.length : Buffer.byteLength(text)
 }
 
+export function isAscii(text: string): boolean {
+  return utf8Length(text) === text.length
+}
+
 /** Estimate: up to this length, a loop over the characters is faster than a native call. */
 const maxInlineLength = 20
 

@@ -1,6 +1,6 @@
 /** Case mapping. The default is Unicode's simple mapping, one letter at a time, as in a C library with a UTF-8 locale. */
 import type { Alphabet } from '../../regexp/regexp-letters.ts'
-import { codePointLength } from './code-points.ts'
+import { codePointLength, isAscii } from './code-points.ts'
 
 /** The case mapping of a collation. */
 export interface CaseRules {
@@ -44,8 +44,8 @@ export function lowerCase(text: string): string {
 export const caseRules: Readonly<Record<Alphabet, CaseRules>> = {
   unicode: { lower: lowerCase, upper: upperCase, alphabet: 'unicode' },
   ascii: {
-    lower: (text) => text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase()),
-    upper: (text) => text.replace(/[a-z]+/g, (letters) => letters.toUpperCase()),
+    lower: (text) => (isAscii(text) ? text.toLowerCase() : text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())),
+    upper: (text) => (isAscii(text) ? text.toUpperCase() : text.replace(/[a-z]+/g, (letters) => letters.toUpperCase())),
     alphabet: 'ascii',
   },
   turkic: {

@@ -112,7 +112,7 @@ export class CharType extends TextType {
 
 /** Cuts a name to the 63 bytes that identifiers have, at a character boundary. */
 export function truncateName(text: string): string {
-  if (text.length <= 63 && utf8Length(text) <= 63) return text
+  if (text.length <= 21 || (text.length <= 63 && utf8Length(text) <= 63)) return text
   let bytes = 0
   let end = 0
   for (const character of text) {
@@ -167,6 +167,7 @@ export class ByteCharType extends TextType {
 
 /** The value of "char" input: \ooo is a byte, else the first byte of the text counts. */
 export function byteChar(text: string): string {
+  if (text.charCodeAt(0) < 0x80 && text[0] !== '\\') return text[0]
   const octal = /^\\([0-3][0-7]{2})$/.exec(text)
   const byte = octal ? Number.parseInt(octal[1], 8) : text === '' ? 0 : Buffer.from(text.slice(0, 2))[0]
   return byte === 0 ? '' : String.fromCharCode(byte)

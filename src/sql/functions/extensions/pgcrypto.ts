@@ -3,12 +3,14 @@
  *
  * Not here: crypt(), which takes long (password-job.ts, session/database/passwords.ts); the PGP functions and the ciphers of former days.
  */
-import { createCipheriv, createDecipheriv, createHash, createHmac, type Hash, type Hmac } from 'node:crypto'
+
+import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode } from '../function.ts'
+import { digestOf } from '../string/encoding.ts'
 
-function digesting<T extends Hash | Hmac>(name: string, make: (algorithm: string) => T): T {
+function digesting<T>(name: string, make: (algorithm: string) => T): T {
   try {
     return make(name.toLowerCase())
   } catch {
@@ -113,8 +115,7 @@ const zeros = new Uint8Array(blockSize)
 
 /** By the names of the functions in the extension's library. */
 export const pgcryptoCode: Readonly<Record<string, FunctionCode>> = {
-  pg_digest: (data: string | Uint8Array, algorithm: string) =>
-    new Uint8Array(digesting(algorithm, createHash).update(data).digest()),
+  pg_digest: (data: string | Uint8Array, algorithm: string) => digesting(algorithm, (name) => digestOf(name, data)),
   pg_hmac: (data: string | Uint8Array, key: string | Uint8Array, algorithm: string) =>
     new Uint8Array(
       digesting(algorithm, (name) => createHmac(name, key))

@@ -3,28 +3,28 @@
  *
  * Those of time name no network card: their node is random, as the RFC allows, and new with each.
  */
-import { createHash } from 'node:crypto'
+import { uuidOid } from '../../types/oids.ts'
+import { builtinType } from '../../types/registry.ts'
+import { scratch, takeBytes } from '../../types/scratch.ts'
 import { uuidOf } from '../../types/string/bytea.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode } from '../function.ts'
+import { digestOf } from '../string/encoding.ts'
 
-/** Of the first 16 bytes. */
-function uuid(bytes: Uint8Array, version: number): string {
-  const out = Buffer.from(bytes.subarray(0, 16))
+/** Of the first 16 bytes, which it changes. */
+function uuid(out: Uint8Array, version: number): string {
   out[6] = (out[6] & 0x0f) | (version << 4)
   out[8] = (out[8] & 0x3f) | 0x80
   return uuidOf(out)
 }
 
 function ofName(algorithm: string, version: number): FunctionCode {
-  return (space: string, name: string) =>
-    uuid(
-      createHash(algorithm)
-        .update(Buffer.from(space.replaceAll('-', ''), 'hex'))
-        .update(name)
-        .digest(),
-      version,
-    )
+  return (space: string, name: string) => {
+    const out = scratch()
+    builtinType(uuidOid).encode(space, out)
+    out.utf8(name)
+    return uuid(digestOf(algorithm, takeBytes(out)), version)
+  }
 }
 
 /** From 15 October 1582 to 2000, in the tenths of microseconds that such uuids count. */
@@ -56,6 +56,6 @@ export const uuidCode: Readonly<Record<string, FunctionCode>> = {
   uuid_generate_v1: ofTime,
   uuid_generate_v1mc: ofTime,
   uuid_generate_v3: ofName('md5', 3),
-  uuid_generate_v4: (types: TypeContext) => uuid(types.randomBytes(16), 4),
+  uuid_generate_v4: (types: TypeContext) => uuid(new Uint8Array(types.randomBytes(16)), 4),
   uuid_generate_v5: ofName('sha1', 5),
 }

@@ -167,8 +167,13 @@ function bytesOf(text: string, encoding: 'latin1' | 'base64'): Uint8Array {
   return takeBytes(out)
 }
 
+/** The digest comes as a string, which Node.js makes faster than a Buffer. */
+export function digestOf(algorithm: string, data: string | Uint8Array): Uint8Array {
+  return bytesOf(hash(algorithm, data, 'binary'), 'latin1')
+}
+
 function digest(algorithm: string): FunctionCode {
-  return (bytes: Uint8Array) => bytesOf(hash(algorithm, bytes, 'binary'), 'latin1')
+  return (bytes: Uint8Array) => digestOf(algorithm, bytes)
 }
 
 export const encodingCode: Record<string, FunctionCode> = {

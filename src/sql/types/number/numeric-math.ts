@@ -159,14 +159,17 @@ function exponentialAt(a: Numeric, scale: number): Numeric {
   const unit = pow10(digits)
   const x = a.scale <= digits ? bigAt(a, digits) : divideRounded(big(a), pow10(a.scale - digits))
   const rest = x - divideRounded(BigInt(tens) * ln10, pow10(constantDigits - digits))
-  const reduced = rest / 256n
-  let term = unit
-  let sum = unit
+  // In binary fixed point, so that a shift replaces a division.
+  const bits = BigInt(Math.ceil(digits * Math.log2(10)) + 8)
+  const reduced = (rest << (bits - 8n)) / unit
+  let term = 1n << bits
+  let sum = term
   for (let k = 1n; term !== 0n; k++) {
-    term = (term * reduced) / (unit * k)
+    term = ((term * reduced) >> bits) / k
     sum += term
   }
-  for (let i = 0; i < 8; i++) sum = (sum * sum) / unit
+  for (let i = 0; i < 8; i++) sum = (sum * sum) >> bits
+  sum = (sum * unit) >> bits
   // sum × 10^(tens - digits), wanted × 10^scale
   const drop = digits - tens - scale
   return numericOf(drop >= 0 ? divideRounded(sum, pow10(drop)) : sum * pow10(-drop), scale)

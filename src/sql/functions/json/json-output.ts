@@ -196,12 +196,9 @@ function rowText(
 ): string {
   let keys = quotedNames.get(names)
   if (keys === undefined) quotedNames.set(names, (keys = names.map((name) => `${quoteJson(name)}:`)))
-  let text = '{'
-  for (let i = 0; i < row.values.length; i++) {
-    const item = row.values[i]
-    text += (i > 0 ? separator : '') + keys[i] + (item === null ? 'null' : formOf(row.types[i].oid).text(item))
-  }
-  return `${text}}`
+  // Joining gives a flat string. An aggregate would keep every piece of a concatenation.
+  const parts = row.values.map((item, i) => keys[i] + (item === null ? 'null' : formOf(row.types[i].oid).text(item)))
+  return `{${parts.join(separator)}}`
 }
 
 /** A key's text, the JSON form without quotes; raises for what is no scalar. */
@@ -245,16 +242,16 @@ const treeOf = (value: Value, form: JsonForm): Jsonb => (value === null ? jsonNu
 
 const buildObject = building((values, forms) => {
   checkEven(forms.length, 'json_build_object()')
-  let text = '{'
+  const parts: string[] = []
   for (let i = 0; i < forms.length; i += 2) {
     if (values[i] === null) {
       throw new DbError('invalid_parameter_value', `argument ${i + 1} cannot be null`, {
         hint: 'Object keys should be text.',
       })
     }
-    text += `${i > 0 ? ', ' : ''}${quoteJson(keyText(values[i], forms[i]))} : ${textOf(values[i + 1], forms[i + 1])}`
+    parts.push(`${quoteJson(keyText(values[i], forms[i]))} : ${textOf(values[i + 1], forms[i + 1])}`)
   }
-  return `${text}}`
+  return `{${parts.join(', ')}}`
 })
 
 const buildObjectTree = building((values, forms) => {

@@ -5,7 +5,7 @@ import { knobs, maxStringLength, reserve, stringTooLong } from '../../../base/in
 export const pieceBytes = 32
 
 /** Estimate: for this many pieces, `+=` is faster than `join`. */
-const maxConcatenated = 12
+const maxConcatenated = 8
 
 export class TextBuilder {
   #text = ''

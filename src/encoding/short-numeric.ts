@@ -13,12 +13,6 @@ function u16(bytes: Uint8Array, at: number): number {
   return (bytes[at] << 8) | bytes[at + 1]
 }
 
-function putU16(bytes: Uint8Array, at: number, value: number): number {
-  bytes[at] = value >> 8
-  bytes[at + 1] = value
-  return at + 2
-}
-
 /** Returns the coefficient of a stored value. It is NaN if the value has another scale, or may not be exact as a double. */
 export function readCoefficient(bytes: Uint8Array, start: number, scale: number): number {
   const groups = u16(bytes, start)
@@ -49,23 +43,25 @@ export function isShortNumeric(coefficient: number, scale: number): boolean {
 }
 
 /** Writes a value for which `isShortNumeric` holds, and returns its end. */
-export function writeShortNumeric(bytes: Uint8Array, start: number, coefficient: number, scale: number): number {
+export function writeShortNumeric(to: DataView, start: number, coefficient: number, scale: number): number {
   const aligned = Math.abs(coefficient) * powersOfTen[-scale & 3]
   const high = aligned < 1e8 ? 0 : Math.floor(aligned / 1e8) | 0
   const low = (aligned - high * 1e8) | 0
-  const first = (high / 10000) | 0
-  const second = high - first * 10000
   const third = (low / 10000) | 0
   const fourth = low - third * 10000
+  let groups = third === 0 ? 1 : 2
   let end = start + 8
-  if (first !== 0) end = putU16(bytes, end, first)
-  if (high !== 0 && (second | low) !== 0) end = putU16(bytes, end, second)
-  if ((high | third) !== 0 && low !== 0) end = putU16(bytes, end, third)
-  if (fourth !== 0) end = putU16(bytes, end, fourth)
-  const groups = first !== 0 ? 4 : second !== 0 ? 3 : third !== 0 ? 2 : 1
-  putU16(bytes, start, (end - start - 8) >> 1)
-  putU16(bytes, start + 2, aligned === 0 ? 0 : groups - ((scale + 3) >> 2) - 1)
-  putU16(bytes, start + 4, coefficient < 0 ? 0x4000 : 0)
-  putU16(bytes, start + 6, scale)
+  if (high !== 0) {
+    const first = (high / 10000) | 0
+    const second = high - first * 10000
+    groups = first === 0 ? 3 : 4
+    if (first !== 0) to.setUint16((end += 2) - 2, first)
+    if ((second | low) !== 0) to.setUint16((end += 2) - 2, second)
+  }
+  if ((high | third) !== 0 && low !== 0) to.setUint16((end += 2) - 2, third)
+  if (fourth !== 0) to.setUint16((end += 2) - 2, fourth)
+  const weight = aligned === 0 ? 0 : groups - ((scale + 3) >> 2) - 1
+  to.setInt32(start, ((end - start - 8) << 15) | (weight & 0xffff))
+  to.setInt32(start + 4, (coefficient < 0 ? 0x4000_0000 : 0) | scale)
   return end
 }

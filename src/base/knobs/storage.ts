@@ -92,6 +92,8 @@ export const storageKnobs = {
   maxReadaheadBlocks: threshold(32, 2),
   /** Arrays of one repeated timestamp that column blocks share. */
   maxSharedTimestamps: threshold(64, 1),
+  /** Generated routines that rebuild tuples, one for each list of column kinds. */
+  maxTupleWriters: threshold(1024, 2),
   /** A larger manifest is rewritten. */
   maxManifestBytes: threshold(1 << 20, 2048),
   /** The share of level 0's limit at which a bulk load waits. */

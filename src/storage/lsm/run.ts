@@ -97,7 +97,8 @@ export class Run implements Slab {
     if (differences === 0) this.evenKeys = info[0]
   }
 
-  setWords(words: Uint32Array = new Uint32Array(this.count)): void {
+  /** @param stride the length of every key, if they follow each other from offset 0 */
+  setWords(words: Uint32Array = new Uint32Array(this.count), stride = 0): void {
     const last = this.count - 1
     this.prefix = commonPrefix(
       this.view,
@@ -107,9 +108,10 @@ export class Run implements Slab {
       this.start[last],
       this.keyLength(last),
     )
-    for (let i = 0; i < this.count; i++) {
-      words[i] = keyWord(this.view, this.start[i], this.info[i] & keyLengthMask, this.prefix)
-    }
+    const { view, start, info, prefix } = this
+    const mask = stride - prefix < 4 ? ~(-1 >>> (8 * (stride - prefix))) : -1
+    if (stride > 0) for (let i = 0; i <= last; i++) words[i] = view.getInt32(i * stride + prefix) & mask
+    else for (let i = 0; i <= last; i++) words[i] = keyWord(view, start[i], info[i] & keyLengthMask, prefix)
     this.words = words
     this.firstWord = words[0] | 0
     this.lastWord = words[last] | 0

@@ -106,7 +106,7 @@ export class NumericType extends BaseType {
     }
     if (typeof c === 'number' && isShortNumeric(c, value.scale)) {
       out.reserve(maxShortNumericBytes)
-      out.length = writeShortNumeric(out.buffer, out.length, c, value.scale)
+      out.length = writeShortNumeric(out.slab.view, out.length, c, value.scale)
       return
     }
     const padding = (4 - (value.scale % 4)) % 4

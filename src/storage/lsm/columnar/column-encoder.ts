@@ -4,7 +4,7 @@
  * The encoding is lossless for any bytes. A value that is no tuple of the block's layout is an exception, and is kept whole.
  * In the columns, exceptions and tombstones repeat a neighbour's values, so that an entry's index is its position.
  */
-import { columnWidths, RowLayout, readShortNumeric } from '../../../encoding/index.ts'
+import { columnWidths, type RowLayout, readShortNumeric } from '../../../encoding/index.ts'
 import type { StoredKind, TableShape } from '../../engine.ts'
 import { commonPrefix } from '../order.ts'
 import { deletionBit, keyLengthMask, type Run } from '../run.ts'
@@ -20,6 +20,7 @@ import {
 } from './column-format.ts'
 import { ColumnWriter, type Strings } from './column-writer.ts'
 import { keyTailAt, keyTimeAt, readFixed } from './fixed-values.ts'
+import { layoutOfKinds } from './tuple-writer.ts'
 
 /** Format: the length of the keys' head is one byte. */
 const maxHeadBytes = 255
@@ -46,11 +47,7 @@ export function encodeColumns(run: Run, shape: TableShape): Uint8Array {
   const { count, bytes, view, start, valueEnd, info } = run
   const id = commonLayout(run, shape)
   const known = shape.layouts[id] ?? []
-  const layout = new RowLayout(
-    id,
-    known.map((kind) => (kind === 'numeric' ? 'bytes' : kind)),
-    [],
-  )
+  const layout = layoutOfKinds(id, known)
   const nullable = new Uint8Array(layout.bitmapEnd)
   const tupleCount = findTuples(run, id < 0 ? undefined : layout, nullable)
   const kinds = tupleCount === 0 ? [] : known
@@ -85,8 +82,6 @@ export function encodeColumns(run: Run, shape: TableShape): Uint8Array {
   out.setUint32(header.keyBytes, keyBytes, true)
   out.setUint32(header.rowBytes, valueEnd[count - 1] - start[0], true)
   out.setUint32(header.longestEntry, longest, true)
-  out.setUint16(header.endsStart, layout.endsStart, true)
-  out.setUint16(header.variableStart, layout.variableStart, true)
   return writer.out.bytes
 }
 

@@ -19,9 +19,7 @@ export const header = {
   rowBytes: 36,
   longestEntry: 40,
   keysAt: 44,
-  endsStart: 48,
-  variableStart: 50,
-  flags: 52,
+  flags: 48,
 } as const
 
 export const flags = { marks: 1, timestamps: 2, tails: 4 } as const

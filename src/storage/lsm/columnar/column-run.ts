@@ -10,7 +10,8 @@ import type { StringColumn } from '../../column-block.ts'
 import { keyLengthMask, Run } from '../run.ts'
 import { alignTo, descriptors, flags, header, maxBlockRows } from './column-format.ts'
 import { decodeNumbers } from './number-codec.ts'
-import { copyString, StoredColumns } from './stored-columns.ts'
+import { StoredColumns } from './stored-columns.ts'
+import { copySlackBytes, copyString } from './tuple-writer.ts'
 
 /** The offsets of an expanded block's parts. An omitted array has 0. */
 interface Parts {
@@ -52,7 +53,7 @@ function partsOf(view: DataView): Parts {
     starts: take(4 * count + 4, has & flags.tails),
     info: take(2 * count, has & (flags.tails | flags.marks)),
     live: take(2 * count, has & flags.marks),
-    keys: take(view.getInt32(header.keyBytes, true) + 4),
+    keys: take(view.getInt32(header.keyBytes, true) + copySlackBytes),
     end,
   }
 }
@@ -99,7 +100,7 @@ export function expandColumns(stored: Uint8Array): Uint8Array {
     readStream(numbers)
     writeKeyField(run, end, width)
   }
-  run.setWords(run.words)
+  run.setWords(run.words, parts.starts === 0 ? headBytes : 0)
   view.setUint16(parts.summary + summary.prefix, run.prefix, true)
   view.setUint8(parts.summary + summary.isEvenlySpaced, run.isEvenlySpaced ? 1 : 0)
   return bytes

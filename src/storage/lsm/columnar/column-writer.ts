@@ -40,7 +40,7 @@ export class ColumnWriter {
   finish(): number {
     const { out } = this
     // Readers load whole words beyond the end of a stream or a string.
-    out.u32(0)
+    out.i64(0)
     this.#align(8)
     const { view } = out.slab
     for (let at = descriptors.stamps; this.#packs && at < this.#descriptorsEnd; at += descriptorBytes) {

@@ -65,7 +65,7 @@ const utf8 = (text: fc.Arbitrary<string>) => text.map((one) => Buffer.from(one))
 
 function numeric(coefficient: number, scale: number): Uint8Array {
   const bytes = new Uint8Array(16)
-  return bytes.subarray(0, writeShortNumeric(bytes, 0, coefficient, scale))
+  return bytes.subarray(0, writeShortNumeric(new DataView(bytes.buffer), 0, coefficient, scale))
 }
 
 const coefficients = fc.oneof(fc.integer(), fc.constantFrom(0, 1e4, -1e8, 1e8 + 1, 1e12 - 1, 1 - 1e12))

@@ -1,5 +1,6 @@
 /** Memory for tuples that are rebuilt from column blocks. */
 import type { Slab } from '../../engine.ts'
+import { copySlackBytes } from './tuple-writer.ts'
 
 /** Estimate: allocating a slab then costs a few nanoseconds a row. */
 const slabBytes = 64 * 1024
@@ -9,9 +10,9 @@ export class TupleBuffer {
   /** The first free byte. */
   at = 0
 
-  /** Makes room at `at`, and for a word that is written beyond it. A full slab is left to its readers and the garbage collector. */
+  /** Makes room at `at`, and for scratch space beyond it. A full slab is left to its readers and the garbage collector. */
   reserve(bytes: number): void {
-    if (this.at + bytes + 4 <= this.slab.bytes.length) return
+    if (this.at + bytes + 2 * copySlackBytes <= this.slab.bytes.length) return
     this.slab = newSlab(Math.max(slabBytes, 2 * bytes))
     this.at = 0
   }

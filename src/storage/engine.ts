@@ -231,6 +231,8 @@ export interface Engine extends Resealable {
   compact(): Promise<void>
   /** Has compaction free the storages' versions that are dead at the timestamp, once no reader needs them. */
   vacuum?(storages: readonly number[], at: Timestamp): Promise<void>
+  /** Has compaction merge the storages' tombstones with the rows that they hide, if they are many. Scans then skip both. */
+  mergeDeletions?(storages: readonly number[]): void
   /** Approximate bytes, as they are stored, and entries of a span, from memtables and table metadata. */
   estimate(span: Span): { bytes: number; entries: number }
   /**

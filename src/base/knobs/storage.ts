@@ -108,6 +108,8 @@ export const storageKnobs = {
   minColumnarEntries: threshold(16, 2),
   /** A column block is closed at this many entries. Invariant: at most 1,024. */
   columnBlockRows: threshold(1024, 3, 37),
+  /** A scan's shorter stretches of tuples are scattered changes, and earn no conversion to columns. */
+  minConvertedStretch: threshold(16, 1),
   /** Wider rows stay in row blocks, which are cheaper for a point read that misses the cache. */
   maxColumnarRowBytes: threshold(768, 64, 1e6),
   /** Spans of deleted keys that the engine remembers. */
@@ -155,6 +157,7 @@ export const storageKnobs = {
 export const storageProbes = [
   'loadThrottled',
   'readCompaction',
+  'columnConversion',
   'excisedRewrite',
   'scanBypassedCache',
   'learnedIndex',

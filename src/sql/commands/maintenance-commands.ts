@@ -78,6 +78,7 @@ function* vacuum(session: WorkerContext, node: any): Command {
   const storages = owned
     .flatMap((r) => [r.oid, ...r.indexes])
     .flatMap((oid) => session.catalog.relation(oid)?.storage || [])
+  if (isVacuum) database.store.engine.mergeDeletions?.(storages)
   if (isFull && storages.length > 0) yield* awaited(session, vacuumEverywhere(database, storages))
   return { tag: isVacuum ? 'VACUUM' : 'ANALYZE' }
 }

@@ -8,8 +8,9 @@
  */
 import { storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
+import { ColumnConversions } from './compaction/column-conversions.ts'
 import { mergeTables, type Piece } from './compaction/merge.ts'
-import { type LevelInput, type Levels, overlapping, type Pick, type PickRules } from './compaction/pick.ts'
+import { type LevelInput, type Levels, overlapping, type Pick, type PickRules, pickRewrite } from './compaction/pick.ts'
 import { pickExcised } from './compaction/pick-excised.ts'
 import { ReadCompactions } from './compaction/read-compactions.ts'
 import { cutSlices, readPiece, type Slice } from './compaction/slice.ts'
@@ -39,6 +40,7 @@ export class Compactor {
   /** By storage id: VACUUM FULL has asked for the space of the versions that were dead at the timestamp. */
   readonly vacuumed = new Map<number, Timestamp>()
   readonly forReads = new ReadCompactions()
+  readonly conversions = new ColumnConversions()
   compactions = 0
   /** Bytes of the SSTables written. */
   bytesCompacted = 0
@@ -61,7 +63,8 @@ export class Compactor {
       this.#damagedPick() ??
       this.#picker.next(this.#levels(), this.#collected(), applied) ??
       pickExcised(this.#set.version.levels) ??
-      this.forReads.pick(this.#levels())
+      this.forReads.pick(this.#levels()) ??
+      this.conversions.pick(this.#set.version.levels)
     if (pick === undefined) {
       for (const [storage, at] of this.vacuumed) if (at <= this.#collected()) this.vacuumed.delete(storage)
       return false
@@ -76,14 +79,11 @@ export class Compactor {
     return false
   }
 
-  /** Picks a table with damaged metadata for a rewrite. The tables of level 0 overlap, so they all move down. */
+  /** Picks a table with damaged metadata for a rewrite. */
   #damagedPick(): Pick | undefined {
     for (const [level, tables] of this.#set.version.levels.entries()) {
       const table = tables.find(({ file }) => file.needsRewrite && file.damagedBlocks.size === 0)
-      if (table === undefined) continue
-      if (level > 0) return { level, outputLevel: level, upper: [table.meta], lower: [], move: false }
-      const [upper, below] = this.#levels()
-      return { level, outputLevel: 1, upper, lower: overlapping(below, upper), move: false }
+      if (table !== undefined) return pickRewrite(this.#levels(), level, table.meta)
     }
     return undefined
   }

@@ -51,6 +51,7 @@ import { engineTask, retryWhileFull } from './background.ts'
 import { BulkLoad, isVacant, type LoadHost, loadLevel } from './bulk-load.ts'
 import type { Codec } from './codec.ts'
 import { flushMemtable } from './compaction/flush.ts'
+import { ScanFeedback } from './compaction/scan-feedback.ts'
 import { Compactor } from './compactor.ts'
 import { DeadSpans } from './dead-spans.ts'
 import { writeCommit } from './direct-commit.ts'
@@ -114,6 +115,7 @@ export class LsmEngine implements Engine {
   readonly #dead: DeadSpans
   readonly #lastWrites = new LastWrites()
   readonly #compactor: Compactor
+  readonly #feedback: ScanFeedback
   readonly #mover: TableMover
   readonly #flushing: PeriodicTask
   readonly #compacting: PeriodicTask
@@ -172,6 +174,14 @@ export class LsmEngine implements Engine {
       settings.deadSpanVersions,
     )
     this.#compactor = new Compactor(io, set, settings, () => this.#retention.collected)
+    this.#feedback = new ScanFeedback({
+      set,
+      compactor: this.#compactor,
+      isOpen: () => !this.#closed && this.commitsDirectly,
+      onlyMemtable: () => (this.#memtables.length === 1 ? this.#memtables[0] : undefined),
+      flush: () => this.#freeze(0),
+      compact: () => this.#compacting.runNow(),
+    })
     this.integrity = new TableIntegrity(set, (spans) => {
       this.#dead.invalidate(spans)
       this.#compacting.runNow()
@@ -362,16 +372,12 @@ export class LsmEngine implements Engine {
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {
     const skips = new SkipCounter(at, this.reads, options?.deletions ? undefined : this.#dead)
     skips.storage = storageOfKey(span.start)
-    skips.onShadowed = this.#noteShadowed
+    skips.onWaste = this.#feedback.noteWaste
     return this.#sources.cursor(this.#memtables, this.#set.version, span, at, options, skips)
   }
 
-  readonly #noteShadowed = (storage: number, keys: number): void => {
-    const [{ forReads }, [memtable, frozen]] = [this.#compactor, this.#memtables]
-    if (!forReads.earn(storage, keys) || this.#closed || !this.commitsDirectly) return
-    const mayFlush = frozen === undefined && memtable.mayHold(storage)
-    if (mayFlush && forReads.picksFlush(metasOf(this.#set.version), storage, memtable.entries)) this.#freeze(0)
-    else this.#compacting.runNow()
+  mergeDeletions(storages: readonly number[]): void {
+    this.#feedback.mergeDeletions(storages)
   }
 
   versions(span: Span, after: Timestamp = -1): EngineCursor {

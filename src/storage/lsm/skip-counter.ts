@@ -7,16 +7,21 @@ import { keyLengthMask, type Run } from './run.ts'
 
 export type DeadSpanIndex = Pick<DeadSpans, 'minVersions' | 'generation' | 'boundAfter' | 'discover' | 'yield'>
 
-/** Estimate: a scan with fewer shadowed keys spends its time on its seeks. */
-const minShadowed = 64
+export type ScanWaste = Readonly<Pick<SkipCounter, 'storage' | 'shadowed' | 'memtableTuples' | 'blockTuples'>>
+
+/** Estimate: a scan with fewer shadowed keys and tuples spends its time on its seeks. */
+const minWaste = 64
 
 export class SkipCounter {
   /** Versions that the scan visited and did not return. */
   skipped = 0
   /** Keys of a forward scan that a newer source had too, since the last report. */
   shadowed = 0
-  /** Gets them, with the storage id at which the scan began. */
-  onShadowed: ((storage: number, keys: number) => void) | undefined
+  /** Tuples in long stretches that a scan would have taken by column, since the last report: of memtables and of row blocks. */
+  memtableTuples = 0
+  blockTuples = 0
+  /** Gets these three counts, with the storage id at which the scan began. */
+  onWaste: ((waste: ScanWaste) => void) | undefined
   storage = 0
   #pauseAt = Number.MAX_SAFE_INTEGER
   readonly #dead: DeadSpanIndex | undefined
@@ -50,9 +55,9 @@ export class SkipCounter {
   report(): void {
     if (this.#totals !== undefined) this.#totals.versionsSkipped += this.skipped - this.#reported
     this.#reported = this.skipped
-    if (this.shadowed < minShadowed) return
-    this.onShadowed?.(this.storage, this.shadowed)
-    this.shadowed = 0
+    if (this.shadowed + this.memtableTuples + this.blockTuples < minWaste) return
+    this.onWaste?.(this)
+    this.shadowed = this.memtableTuples = this.blockTuples = 0
   }
 
   /** Whether the sources should return to their cursor, which then calls `pause`. */

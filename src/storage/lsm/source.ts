@@ -139,7 +139,9 @@ export class Source {
       const { run } = this
       let end = this.#high
       if (stop !== undefined) end = this.#key.gallop(run, this.i, end, stop.#key)
+      const before = out.count
       this.#emit(out, run, end, limit)
+      if (out.acceptsColumns && run.columns === undefined) this.#noteTuples(run, out.count - before)
       if (this.i < end) return this.settle()
       if (end < this.#high) return ROW
       const step = this.#adoptForward(this.#next())
@@ -147,6 +149,12 @@ export class Source {
       // The next run may begin at or beyond the bound.
       if (stop !== undefined && this.compareKey(stop.view, stop.keyStart, stop.keyLength) >= 0) return ROW
     }
+  }
+
+  #noteTuples(run: Run, count: number): void {
+    if (count < knobs.minConvertedStretch) return
+    if (run.directory === 0) this.#skips.memtableTuples += count
+    else this.#skips.blockTuples += count
   }
 
   /** Moves past versions of the key that is settled. */

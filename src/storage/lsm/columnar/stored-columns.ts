@@ -2,7 +2,15 @@
 import type { ColumnBlock, NumberColumn, StringColumn, Tuple } from '../../column-block.ts'
 import type { Slab, StoredKind, TableShape } from '../../engine.ts'
 import type { Run } from '../run.ts'
-import { columnEncodings, descriptorBytes, descriptors, field, header, maxBlockRows, storedKinds } from './column-format.ts'
+import {
+  columnEncodings,
+  descriptorBytes,
+  descriptors,
+  field,
+  header,
+  maxBlockRows,
+  storedKinds,
+} from './column-format.ts'
 import { writeArray } from './column-writer.ts'
 import { keyTimeAt, readFixed } from './fixed-values.ts'
 import { decodeNumbers } from './number-codec.ts'
@@ -116,7 +124,8 @@ export class StoredColumns implements ColumnBlock {
 
   /** Writes the value of an entry that is no tombstone, and returns its end. */
   writeValue(row: number, to: Slab, start: number): number {
-    if (this.exceptions !== undefined && this.exceptions[row] !== 0) return writeString(this.#slab, descriptors.exceptions, row, to, start)
+    if (this.exceptions !== undefined && this.exceptions[row] !== 0)
+      return writeString(this.#slab, descriptors.exceptions, row, to, start)
     const end = (this.#writer ?? this.#prepareWriter())(this.#slab, row, to, start)
     to.view.setUint16(start, this.layout)
     const stamps = this.#stamps

@@ -94,7 +94,11 @@ function columnCode(kind: StoredKind, position: number, layout: RowLayout): stri
 }
 
 export function layoutOfKinds(id: number, kinds: readonly StoredKind[]): RowLayout {
-  return new RowLayout(id, kinds.map((kind) => (kind === 'numeric' ? 'bytes' : kind)), [])
+  return new RowLayout(
+    id,
+    kinds.map((kind) => (kind === 'numeric' ? 'bytes' : kind)),
+    [],
+  )
 }
 
 export function tupleWriter(kinds: readonly StoredKind[]): TupleWriter {
@@ -109,7 +113,11 @@ export function tupleWriter(kinds: readonly StoredKind[]): TupleWriter {
     ${[...bitmap, ...kinds.map((kind, position) => columnCode(kind, position, layout))].join('\n')}
     return end
   }`
-  writer = new Function('writeString', 'writeShortNumeric', 'powersOfTen', code)(writeString, writeShortNumeric, powersOfTen) as TupleWriter
+  writer = new Function('writeString', 'writeShortNumeric', 'powersOfTen', code)(
+    writeString,
+    writeShortNumeric,
+    powersOfTen,
+  ) as TupleWriter
   if (writers.size >= knobs.maxTupleWriters) writers.clear()
   writers.set(name, writer)
   return writer

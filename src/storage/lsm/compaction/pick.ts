@@ -116,6 +116,12 @@ function pickGarbage(levels: Levels, collected: Timestamp, rules: PickRules): Pi
   return undefined
 }
 
+/** Rewrites a table in its level. The tables of level 0 overlap, so they all move down. */
+export function pickRewrite(levels: Levels, level: number, table: TableMeta): Pick {
+  if (level > 0) return { level, outputLevel: level, upper: [table], lower: [], move: false }
+  return { level, outputLevel: 1, upper: levels[0], lower: overlapping(levels[1], levels[0]), move: false }
+}
+
 /** Whether enough of a table can be collected to justify a rewrite. */
 export function hasGarbage(table: TableMeta, collected: Timestamp, rules: PickRules): boolean {
   if (table.collectable > collected) return false

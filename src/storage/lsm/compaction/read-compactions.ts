@@ -9,6 +9,8 @@ import { type Levels, overlapping, type Pick } from './pick.ts'
 
 /** Limit: the storage ids whose credit is kept. */
 const maxStorages = 1024
+/** Estimate: with fewer tombstones among its entries, scans gain little from a merge. */
+const minDeletedShare = 1 / 8
 
 export class ReadCompactions {
   readonly #credits = new Map<number, number>()
@@ -16,6 +18,7 @@ export class ReadCompactions {
 
   /** Returns whether it is time to ask for work. */
   earn(storage: number, keys: number): boolean {
+    if (keys === 0) return false
     if (this.#credits.size === maxStorages) this.#credits.clear()
     this.#credits.set(storage, (this.#credits.get(storage) ?? 0) + keys)
     this.#sinceCheck += keys
@@ -52,6 +55,12 @@ export class ReadCompactions {
     this.#credits.set(storage, left)
     return true
   }
+}
+
+/** The credit with which VACUUM has the storage's next merge done, if tombstones are a large enough share of it. */
+export function creditOfDeletions(levels: Levels, storage: number): number {
+  const upper = nextMerge(levels, storage)?.upper ?? []
+  return upper.reduce((sum, { deletions }) => sum + deletions, 0) / minDeletedShare
 }
 
 /** Merges the newest SSTable of the storage that lies above another one into the next level that it overlaps. */

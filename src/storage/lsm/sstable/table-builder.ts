@@ -38,7 +38,7 @@ export const footerBytes = 64
 export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
 
 /** Format: a file has the lowest version that describes it. */
-const versions = { rows: 4, stamped: 6, columns: 7 } as const
+export const tableVersions = { rows: 4, stamped: 6, columns: 7 } as const
 
 export type { TableFormat }
 
@@ -77,7 +77,7 @@ export class TableBuilder {
   #isRow = false
   /** Set while the open block holds rows of a table that is stored by column. */
   #sizer: BlockSizer | undefined
-  #version: number = versions.rows
+  #version: number = tableVersions.rows
   #length = 0
   #hashes = new Uint32Array(4096)
   #keys = 0
@@ -155,7 +155,7 @@ export class TableBuilder {
     this.#rawBytes += rowBytes
     const keyAt = (i: number): Uint8Array => copyOf(bytes, start[i], start[i] + info[i])
     this.#lastKey = keyAt(count - 1)
-    this.#version = versions.columns
+    this.#version = tableVersions.columns
     const offset = this.#section(stored, this.#codec)
     this.#index.push({
       key: keyAt(0),
@@ -187,7 +187,7 @@ export class TableBuilder {
     this.#oldest = this.#newest = timestamp
     if (deletions > 0) this.#collectable = timestamp
     this.#lastKey = new Uint8Array(lastKey)
-    this.#version = Math.max(this.#version, segment.hasColumns ? versions.columns : versions.stamped)
+    this.#version = Math.max(this.#version, segment.hasColumns ? tableVersions.columns : tableVersions.stamped)
   }
 
   /** As `finish`, for one version each of the keys of one storage id. The result refers to the builder's memory. */
@@ -203,7 +203,7 @@ export class TableBuilder {
     }))
     return {
       blocks,
-      hasColumns: this.#version === versions.columns,
+      hasColumns: this.#version === tableVersions.columns,
       hashes: new Uint8Array(this.#hashes.buffer, 0, 4 * this.#keys),
       lastKey: this.#lastKey,
       deletions: this.#deletions,
@@ -307,11 +307,11 @@ export class TableBuilder {
 
   #endBlock(): void {
     const block = this.#block
-    const columns = this.#sizer?.finish(block)
-    const raw = columns ?? block.finish()
+    const raw = this.#sizer?.finish(block) ?? block.finish()
     const key = block.firstKey()
     this.#lastKey = block.lastKey()
-    if (columns !== undefined) this.#version = versions.columns
+    // Also if the rows stay a row block, since another rewrite would not change that.
+    if (this.#sizer !== undefined) this.#version = tableVersions.columns
     // A chunk is deleted by its commit, and is often compressed already.
     const isChunk = raw.length > 2 * this.#format.blockBytes && isChunkKey(this.#lastKey, 0, this.#lastKey.length)
     const offset = this.#section(raw, isChunk ? 'none' : this.#codec)

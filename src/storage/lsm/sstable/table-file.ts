@@ -22,7 +22,7 @@ import type { BlockCache } from './block-cache.ts'
 import { type BlockSection, blockSections } from './block-sections.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
 import { expandBlock, openDecoded, openExpanded } from './open-block.ts'
-import { footerBytes, tableMagic } from './table-builder.ts'
+import { footerBytes, tableMagic, tableVersions } from './table-builder.ts'
 import type { TableStorage } from './table-storage.ts'
 
 /** Columns of a table's index; see docs/formats/sstable.md. */
@@ -59,6 +59,8 @@ export class TableFile {
   readonly lastKey: Uint8Array
   /** Undefined only if a file of format 3 could not be counted. */
   keyCounts: KeyCounts | undefined
+  /** Whether its builder knew the shapes of tables, and so stored their rows by column where that pays. */
+  readonly hasShapes: boolean
   /** The cached blocks. */
   readonly slots: (Run | undefined)[]
   /** Versions and cursors that use the file. */
@@ -88,6 +90,7 @@ export class TableFile {
     this.filter = parts.filter
     this.lastKey = parts.lastKey
     this.keyCounts = parts.keyCounts
+    this.hasShapes = parts.hasShapes ?? false
     this.slots = new Array(parts.index.count).fill(undefined)
     const isShared = parts.filter.buffer instanceof SharedArrayBuffer
     this.#pinnedBytes = (isShared ? 0 : parts.filter.length + parts.index.bytes.length) + 16 * parts.index.count
@@ -458,6 +461,7 @@ interface TableParts {
   readonly filter: Uint8Array
   readonly lastKey: Uint8Array
   readonly keyCounts: KeyCounts | undefined
+  readonly hasShapes?: boolean
 }
 
 /** Opens a table and checks its footer, index, filter and properties. */
@@ -522,6 +526,7 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   const keyCounts = view.getUint32(8, true) < 4 ? undefined : KeyCounts.decode(propertiesView, 60 + lastKey.length)
   return {
     keyCounts,
+    hasShapes: view.getUint32(8, true) >= tableVersions.columns,
     index: openIndex(Uint8Array.from(section(indexAt))),
     filter: Uint8Array.from(section(filterAt)),
     lastKey,

@@ -63,6 +63,8 @@ export const fuzzer: Suite = async (server, values, subject) => {
   const run = (config: pg.ClientConfig, between?: () => Promise<void>) =>
     connected(config, async (client) => {
       for (const sql of setup) await client.query(sql).then(between)
+      // The cases then read SSTables, whose blocks the knobs shape.
+      await client.query('checkpoint')
       for (const one of cases) {
         const why = difference(one.sql, await ask(client, one.sql), one.expected, exemptions)
         if (why !== undefined) found.push(`${one.subject}: ${why}\n${one.sql}`)

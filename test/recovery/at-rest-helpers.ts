@@ -66,7 +66,7 @@ export type TestNode = Awaited<ReturnType<typeof start>>
 export async function fill({ sql, engine }: TestNode): Promise<void> {
   // An automatic ANALYZE would fill the block cache, and later reads would not reach the files.
   await sql(`create table t (k text primary key, v text) with (compression = 'none', autovacuum_enabled = false);
-    insert into t select '${marker}' || i, repeat('${marker}', 20) from generate_series(1, 3000) i`)
+    insert into t select '${marker}' || i, repeat('${marker}', 20) || i from generate_series(1, 3000) i`)
   await engine.flush()
   await sql(`insert into t values ('last', '${marker}')`)
 }

@@ -128,9 +128,9 @@ test('the compression of a table covers its indexes and partitions on every node
   for (const { data } of settings) {
     const { tables, problems } = await inspectStorage(io, data)
     const blocks = (codec: 'snappy' | 'zstd') => tables.reduce((sum, table) => sum + (table.codecs[codec] ?? 0), 0)
-    // The rows fill 14 blocks of 16 KiB, and the index entries as many.
+    // The index entries and the quorum rows each fill 14 blocks of 16 KiB, and the other rows 7 column blocks.
     assert.ok(
-      problems.length === 0 && blocks('snappy') >= 26 && blocks('zstd') >= 13,
+      problems.length === 0 && blocks('snappy') >= 20 && blocks('zstd') >= 13,
       JSON.stringify(tables.map((table) => table.codecs)),
     )
     assert.equal(JSON.parse(readFileSync(`${data}/VERSIONS`, 'utf8')).snappy, 1)

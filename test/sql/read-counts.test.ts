@@ -71,7 +71,7 @@ for (const order of ['asc', 'desc'])
 test('an index scan that misses the cache reads each block a few times, and keeps its order', async (t) => {
   t.mock.getter(BlockCache.prototype, 'budgetBytes', () => 1 << 20)
   await db.script(`create table scattered (id int primary key, k int, body text); create index on scattered (k);
-    insert into scattered select g, g * 7919 % 40000, repeat('x', case when g % 9000 = 0 then 20000 else 200 end)
+    insert into scattered select g, g * 7919 % 40000, rpad(g::text, case when g % 9000 = 0 then 20000 else 400 end, 'x')
     from generate_series(0, 39999) g`)
   await db.query('checkpoint')
   await db.script('set enable_seqscan = off; set enable_sort = off')
@@ -85,7 +85,7 @@ test('an index scan that misses the cache reads each block a few times, and keep
     const expected = Array.from({ length: 40_000 }, (_, id) => ({
       k: (id * 7919) % 40_000,
       id,
-      length: id % 1000 === 1 ? 3 : id % 9000 === 0 ? 20_000 : 200,
+      length: id % 1000 === 1 ? 3 : id % 9000 === 0 ? 20_000 : 400,
     }))
       .filter(({ k, id }) => k >= 1000 && id % 1000 !== 2)
       .sort((a, b) => (order === 'asc' ? a.k - b.k : b.k - a.k))

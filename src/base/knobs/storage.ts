@@ -110,6 +110,9 @@ export const storageKnobs = {
   columnBlockRows: threshold(1024, 3, 37),
   /** A scan's shorter stretches of tuples are scattered changes, and earn no conversion to columns. */
   minConvertedStretch: threshold(16, 1),
+  /** Scans have a memtable flushed once they have read this many of its tuples, and this multiple of its entries. */
+  columnFlushTuples: threshold(100_000, 200),
+  columnFlushShare: threshold(1, 0.1),
   /** Wider rows stay in row blocks, which are cheaper for a point read that misses the cache. */
   maxColumnarRowBytes: threshold(768, 64, 1e6),
   /** Spans of deleted keys that the engine remembers. */

@@ -210,6 +210,11 @@ export class Overlay {
     return this.#storages.get(storage)?.hasValues === true
   }
 
+  /** Counts the versions that were written to a storage and not staged. */
+  versionCount(storage: number): number {
+    return this.#storages.get(storage)?.versions ?? 0
+  }
+
   /** Storage ids with writes. */
   storages(): Iterable<number> {
     return this.#storages.keys()

@@ -23,6 +23,8 @@ export type { SortedWrites }
 
 /** Workers build segments while the next keys are merged. */
 const maxBuilding = 4
+/** Estimate: fewer versions of one storage are unlikely to fill a segment. */
+const manyVersions = 1024
 
 export interface PartStore {
   readonly io: Io
@@ -136,7 +138,7 @@ async function* mergedHere(
   for (const built of building) yield await built
 }
 
-/** A storage with many writes shares no write set with the next one, nor, if it is staged, with the one before. */
+/** A storage with many writes shares no write set with its neighbours, so that all its writes can become segments. */
 async function* writeSets(
   overlay: Overlay,
   storages: readonly number[],
@@ -147,7 +149,8 @@ async function* writeSets(
   const pieces = new Pieces(targetBytes, boundaryAfter)
   let wasFull = false
   for (const storage of storages) {
-    if (pieces.set.count > 0 && (wasFull || overlay.staged(storage) !== undefined)) yield pieces.take()
+    const hasMany = overlay.staged(storage) !== undefined || overlay.versionCount(storage) >= manyVersions
+    if (pieces.set.count > 0 && (wasFull || hasMany)) yield pieces.take()
     wasFull = false
     const own = OwnWrites.open(overlay, storage)
     for (let step: Step; own !== undefined && (step = pieces.fill(own)) !== END; ) {

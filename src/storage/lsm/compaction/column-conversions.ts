@@ -18,7 +18,7 @@ export class ColumnConversions {
   /** Returns whether the rows have earned the flush of a memtable with so many entries, and then spends the credit. */
   earnsFlush(rows: number, entries: number): boolean {
     this.#memtableCredit += rows
-    if (this.#memtableCredit < Math.max(entries, knobs.readCompactionKeys)) return false
+    if (this.#memtableCredit < Math.max(entries * knobs.columnFlushShare, knobs.columnFlushTuples)) return false
     this.#memtableCredit = 0
     probe('columnConversion')
     return true

@@ -1,5 +1,5 @@
 /**
- * Blocks of a table: building one, and opening one that was read. docs/formats/sstable.md, "Block (raw)".
+ * Blocks of a table: building one, and opening one that was read. docs/formats/sstable.md, "Row block".
  *
  * Not here: checksums and compression (codec.ts), caching (block-cache.ts).
  */

@@ -1,0 +1,188 @@
+/** Ordinary tables reach column blocks by every way of writing, and read the same from them as from rows. */
+import assert from 'node:assert/strict'
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { type TestContext, test } from 'node:test'
+import pg from 'pg'
+import { END, formats, maxTimestamp, setKnobs, WAIT } from '../../src/base/index.ts'
+import { storageSpan } from '../../src/sql/execute/tables.ts'
+import type { LsmEngine } from '../../src/storage/index.ts'
+import { startOurs } from '../clients/server.ts'
+
+async function start(t: TestContext, threads = 1) {
+  const directory = await mkdtempDisposable(`${tmpdir()}/lattice-columns-`)
+  const server = await startOurs(directory.path, threads)
+  const client = new pg.Client({ connectionString: server.url, types: { getTypeParser: () => String } as never })
+  await client.connect()
+  t.after(async () => {
+    await client.end()
+    await server.close()
+    await directory.remove()
+    setKnobs()
+  })
+  const { store } = server.opened.database
+  const engine = store.engine as LsmEngine
+  const sql = async (text: string): Promise<string[]> =>
+    [await client.query({ text, rowMode: 'array' })]
+      .flat()
+      .at(-1)!
+      .rows.map((row) => row.join('|'))
+  /** Scans the table as the executor does, and returns how many of its rows come by column. */
+  async function byColumn(table: string): Promise<number> {
+    const [storage] = await sql(`select relfilenode from pg_class where relname = '${table}'`)
+    const cursor = engine.cursor(storageSpan(Number(storage)), maxTimestamp)
+    let rows = 0
+    for (let step = cursor.next(1024, true); step !== END; step = cursor.next(1024, true)) {
+      if (step === WAIT) await cursor.ready()
+      const { count, slabs, slab } = cursor.batch
+      for (let i = 0; i < count; i++) if (slabs[slab[i]].columns !== undefined) rows++
+    }
+    cursor.close()
+    return rows
+  }
+  return { sql, byColumn, engine, gate: store.versionGate }
+}
+
+/** By type: ordinary values, and after them the extremes. */
+const samples: Record<string, string[]> = {
+  bool: ['t', 'f'],
+  int2: ['1', '2', '-32768', '32767'],
+  int4: ['1', '300', '-2147483648', '2147483647'],
+  int8: [
+    '1',
+    '70000',
+    '9007199254740991',
+    '-9007199254740991',
+    '9007199254740993',
+    '-9223372036854775808',
+    '9223372036854775807',
+  ],
+  oid: ['1', '2', '0', '4294967295'],
+  float4: ['0.1', '2.5', '3.4028235e38', '1e-45', '-0', 'NaN', '-Infinity'],
+  float8: ['0.1', '2.5', '1.7976931348623157e308', '5e-324', '-0', 'NaN', 'Infinity'],
+  'numeric(30, 2)': ['1.25', '0', '-9999999999.99', '10000', '99999999999999.99', '1e27', 'NaN'],
+  numeric: ['1', '20000', '1.0', '1e-30', '1e100', 'Infinity'],
+  money: ['1.25', '0', '-92233720368547758.08'],
+  date: ['2025-01-01', '2025-03-01', '4713-01-01 BC', '5874897-12-31', 'infinity', '-infinity'],
+  timestamp: ['2025-01-01', '2025-01-01 00:00:00.000001', '4713-01-01 BC', '294276-12-31', 'infinity', '-infinity'],
+  timestamptz: ['2025-01-01Z', '1999-01-01Z', 'infinity'],
+  time: ['00:00', '12:00', '24:00'],
+  interval: ['1 day', '1 sec', '-178000000 years'],
+  text: ['a', 'Köln', '', 'x'.repeat(3000), 'y'.repeat(9000)],
+  'char(3)': ['a', 'abc', ''],
+  bytea: ['\\x00', '\\xff00', ''],
+  uuid: ['00000000-0000-0000-0000-000000000000', 'ffffffff-ffff-ffff-ffff-ffffffffffff'],
+  jsonb: ['{"a": 1}', '[]', 'null'],
+  'int4[]': ['{1,2}', '{}', '{{NULL}}'],
+  inet: ['10.0.0.1', '::/0'],
+  mood: ['sad', 'glad'],
+}
+
+for (const threads of [1, 2])
+  test(`every type's extreme values read the same from rows and from columns, with ${threads} threads`, async (t) => {
+    setKnobs({ columnBlockRows: 20, minColumnarEntries: 2, maxColumnarRowBytes: 1e6 })
+    const { sql, byColumn } = await start(t, threads)
+    await sql("create type mood as enum ('sad', 'glad')")
+    const reads: string[] = []
+    for (const [i, [type, values]] of Object.entries(samples).entries()) {
+      // Each block has the ordinary values, a NULL and one of the others.
+      const value = `(array['${values.join("', '")}']::${type.replace('[]', '')}[])`
+      const pick = 'case when g % 4 < 2 then g % 4 + 1 when g % 4 = 2 then g / 20 + 1 end'
+      const cell = type.endsWith('[]') ? `${value.replace('int4', 'text')}[${pick}]::${type}` : `${value}[${pick}]`
+      await sql(
+        `create table t${i} (id int primary key, v ${type}); insert into t${i} select g, ${cell} from generate_series(0, 159) g`,
+      )
+      reads.push(`select id, v, v is null from t${i} order by id`, `select v from t${i} where id > 30 order by id desc`)
+      reads.push(
+        `select v from t${i} where id in (2, 42, 62, 82, 102, 122) order by id`,
+        `select count(distinct v) from t${i}`,
+      )
+    }
+    const readAll = async () => {
+      const results = []
+      for (const read of reads) results.push([read, await sql(read)])
+      return results
+    }
+    const fromRows = await readAll()
+    await sql('checkpoint')
+    for (const [i, type] of Object.keys(samples).entries()) assert.ok((await byColumn(`t${i}`)) >= 140, type)
+    assert.deepEqual(await readAll(), fromRows)
+  })
+
+const rows = "select g as id, g % 7 as kind, repeat('x', 100) as body from generate_series(1, 30000) g"
+
+test('bulk loads write column blocks, also into a table of the same transaction', async (t) => {
+  const { sql, byColumn } = await start(t)
+  await sql(`create table copied as ${rows}`)
+  await sql(
+    `begin; create table created (id int primary key, kind int, body text); insert into created ${rows}; commit`,
+  )
+  await sql('alter table created alter kind type int8')
+  for (const table of ['copied', 'created']) assert.equal(await byColumn(table), 30_000, table)
+})
+
+test('changed rows leave their neighbours in columns, and merge with the writes of the transaction', async (t) => {
+  const { sql, byColumn, engine } = await start(t)
+  await sql(`create table t (id int primary key, kind int, body text); insert into t ${rows}`)
+  await sql('update t set kind = 10 where id % 100 = 0; delete from t where id % 100 = 1')
+  assert.equal(await byColumn('t'), 29_400)
+  await sql('begin; update t set kind = pg_current_xact_id()::text::int8 * 0 + 20 where id % 100 = 2; commit')
+  const stamps = await sql('select distinct xmin::text from t where kind = 20')
+  await engine.flush()
+  await engine.compact()
+  assert.equal(await byColumn('t'), 29_700)
+  assert.deepEqual(await sql('select distinct xmin::text from t where kind = 20'), stamps)
+  await sql('begin; update t set kind = 30 where id % 100 = 3; delete from t where id % 100 = 4')
+  await sql("insert into t values (0, 30, ''), (101, 30, ''), (40000, 30, '')")
+  const counts = 'select greatest(kind, 9), count(*) from t group by 1 order by 1'
+  assert.deepEqual(await sql(counts), ['9|28500', '10|300', '20|300', '30|303'])
+  assert.deepEqual(await sql('select id from t where id between 99 and 105 order by id desc'), [
+    '105',
+    '103',
+    '102',
+    '101',
+    '100',
+    '99',
+  ])
+})
+
+test('an unfinalized upgrade writes only row blocks, and scans convert them afterwards', async (t) => {
+  setKnobs({ readCompactionKeys: 1000 })
+  const { sql, byColumn, engine, gate } = await start(t)
+  await sql('create table t (id int primary key, kind int, body text)')
+  gate.version = formats.cluster.oldest
+  await sql(`insert into t ${rows}`)
+  await sql(`insert into t select -id, kind, body from (${rows}) r where id <= 2000`)
+  await sql('checkpoint')
+  for (let scan = 0; scan < 3; scan++) assert.equal(await byColumn('t'), 0)
+  await engine.compactionsDone()
+  assert.equal(await byColumn('t'), 0)
+  gate.version = formats.cluster.current
+  for (let scan = 0; scan < 4; scan++) await byColumn('t').then(() => engine.compactionsDone())
+  assert.equal(await byColumn('t'), 32_000)
+})
+
+test('scans of rows in the memtable have it flushed', async (t) => {
+  setKnobs({ columnFlushTuples: 5000 })
+  const { sql, byColumn, engine } = await start(t)
+  await sql(`create table t as ${rows} limit 2000`)
+  assert.equal(await byColumn('t'), 0)
+  assert.deepEqual([engine.stats().flushes, engine.stats().memtables], [0, 1])
+  for (let scan = 0; scan < 2; scan++) await byColumn('t')
+  const { flushes, memtables } = engine.stats()
+  assert.equal(flushes + memtables, 2)
+})
+
+test('VACUUM has tombstones merged with the rows that they hide', async (t) => {
+  setKnobs({ readCompactionKeys: 50_000 })
+  const { sql, engine } = await start(t)
+  await sql(`create table t with (autovacuum_enabled = false) as ${rows}`)
+  await sql('delete from t where id % 100 > 0')
+  await sql('checkpoint')
+  const merged = () => engine.sstables().some(({ entries, deletions }) => deletions > 0 && entries > deletions + 10_000)
+  await engine.compactionsDone()
+  assert.ok(!merged())
+  await sql('vacuum t')
+  await engine.compactionsDone()
+  assert.ok(merged())
+})

@@ -45,7 +45,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         cardinalityFeedback: 'underestimated join (directed)',
         automaticIndex: 'subquery without an index (directed)',
         runtimeFilters: 'top ten of a join (directed)',
-        'maxHashedKeyLength=0': 'join on a short string (directed)',
         deadSpans: 'head of a drained queue (directed)',
         postingLists: 'GIN build (directed)',
         directCommits: 'B-tree build (directed)',

@@ -112,40 +112,44 @@ export class RowLayout {
   read(column: number, bytes: Uint8Array, view: DataView, start: number): any {
     if ((bytes[start + 2 + (column >> 3)] & (1 << (column & 7))) !== 0) return null
     const offset = this.offsets[column]
-    switch (this.kinds[column]) {
-      case 'i32':
-        return view.getInt32(start + offset)
-      case 'bytes': {
-        const ends = start + this.endsStart + 4 * offset
-        const base = start + this.variableStart
-        const from = offset === 0 ? base : base + view.getUint32(ends - 4)
-        return this.codecs[column].decode(bytes, from, base + view.getUint32(ends))
-      }
-      case 'i64':
-        return readInt64(view, start + offset)
-      case 'bool':
-        return bytes[start + offset] !== 0
-      case 'i16':
-        return view.getInt16(start + offset)
-      case 'f64':
-        return view.getFloat64(start + offset)
-      case 'f32':
-        return view.getFloat32(start + offset)
-      case 'u32':
-        return view.getUint32(start + offset)
-      case 'timestamp': {
-        const high = view.getInt32(start + offset)
-        const low = view.getUint32(start + offset + 4)
-        if (high === 0x7fffffff && low === 0xffffffff) return Number.POSITIVE_INFINITY
-        if (high === -0x80000000 && low === 0) return Number.NEGATIVE_INFINITY
-        return readInt64(view, start + offset)
-      }
-      case 'date': {
-        const days = view.getInt32(start + offset)
-        if (days === 0x7fffffff) return Number.POSITIVE_INFINITY
-        return days === -0x80000000 ? Number.NEGATIVE_INFINITY : days
-      }
+    const kind = this.kinds[column]
+    if (kind !== 'bytes') return readFixed(kind, view, start + offset)
+    const ends = start + this.endsStart + 4 * offset
+    const base = start + this.variableStart
+    const from = offset === 0 ? base : base + view.getUint32(ends - 4)
+    return this.codecs[column].decode(bytes, from, base + view.getUint32(ends))
+  }
+}
+
+/** Reads a fixed-width value. */
+export function readFixed(kind: ColumnKind, view: DataView, at: number): number | bigint | boolean {
+  switch (kind) {
+    case 'i32':
+      return view.getInt32(at)
+    case 'bool':
+      return view.getUint8(at) !== 0
+    case 'i16':
+      return view.getInt16(at)
+    case 'f64':
+      return view.getFloat64(at)
+    case 'f32':
+      return view.getFloat32(at)
+    case 'u32':
+      return view.getUint32(at)
+    case 'timestamp': {
+      const high = view.getInt32(at)
+      const low = view.getUint32(at + 4)
+      if (high === 0x7fffffff && low === 0xffffffff) return Number.POSITIVE_INFINITY
+      if (high === -0x80000000 && low === 0) return Number.NEGATIVE_INFINITY
+      return readInt64(view, at)
     }
+    case 'date': {
+      const days = view.getInt32(at)
+      if (days === 0x7fffffff) return Number.POSITIVE_INFINITY
+      return days === -0x80000000 ? Number.NEGATIVE_INFINITY : days
+    }
+    default:
+      return readInt64(view, at)
   }
 }
 

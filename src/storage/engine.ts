@@ -40,6 +40,8 @@ export interface Found {
   valueEnd: number
   /** Timestamp of the version found; with END, of the newest version ≤ the read's timestamp (a deletion), else 0. */
   timestamp: Timestamp
+  /** While it is set, a row of a column block may come by position, as in `EngineCursor.next`. */
+  acceptsColumns?: boolean
   /** After WAIT: resolves when the read can be repeated. */
   ready(): Promise<void>
 }
@@ -56,6 +58,8 @@ export interface EntryBatch {
   readonly valueStart: Int32Array
   readonly valueEnd: Int32Array
   readonly timestamps: Float64Array
+  /** If set, `slab` never decreases. */
+  readonly isSequential?: boolean
 }
 
 /** A numeric is a variable-width column that column blocks can store as a scaled integer. */

@@ -24,10 +24,12 @@ export class SlabBatch implements EntryBatch {
   readonly valueEnd = new Int32Array(batchCapacity)
   readonly timestamps = new Float64Array(batchCapacity)
   acceptsColumns = false
+  isSequential = true
 
   clear(): void {
     this.acceptsColumns = false
     this.count = 0
+    this.isSequential = true
     // Setting the length would call into V8's runtime, and free the array's memory.
     while (this.slabs.length > 0) this.slabs.pop()
   }
@@ -38,7 +40,10 @@ export class SlabBatch implements EntryBatch {
     const last = slabs.length - 1
     if (last >= 0 && slabs[last] === slab) return last
     const index = slabs.indexOf(slab)
-    if (index >= 0) return index
+    if (index >= 0) {
+      this.isSequential = false
+      return index
+    }
     slabs.push(slab)
     return slabs.length - 1
   }

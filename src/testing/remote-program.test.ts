@@ -172,7 +172,8 @@ test('random groups answer as where the rows are', async () => {
       sorted(there.rows),
       `SEED=${seed} node --test remote-program.test.ts, in batches: ${sql}`,
     )
-    if (/Batch Aggregate.*Remote Aggregate/.test(JSON.stringify((await batches.query(`explain ${sql}`)).rows))) both++
+    if (/Remote Aggregate.*Vectorized/.test(JSON.stringify((await batches.query(`explain verbose ${sql}`)).rows)))
+      both++
   }
   assert.ok(gathered > 30 && both > 20, `${gathered}, ${both}`)
 })

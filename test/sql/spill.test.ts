@@ -15,14 +15,13 @@ const queries = [
   'select k, array_agg(id order by s desc) from t group by k',
   'select s, k % 3 as m, count(*) filter (where id % 2 = 0), avg(n) from t group by s, m having count(*) > 1',
   'select nullif(k, 5), s, min(id) from t group by 1, 2',
-  // In batches, until the row tier takes the groups over.
   'select k, s, count(*), sum(id), max(k), avg(k * 1000000007) from t group by k, s',
   // Aggregates that want rows in an order, or each value once.
-  'select count(distinct id), sum(distinct id) filter (where k > 5), count(*) from t',
+  'select count(distinct id), sum(distinct id) filter (where k > 5), count(*) from longer',
   'select k % 3 as m, count(distinct s || id), max(s) from t group by 1',
   'select sum(id order by s desc), min(s) from t',
-  'select distinct s, k % 5 from t',
-  'select s from t union select k::text from t',
+  'select distinct s, k % 5 from longer',
+  'select s from longer union select k::text from t',
   'select distinct on (k) k, s from t order by k, s',
   'select id, s, n from t order by s desc, id offset 10',
   // Grouping sets: each of those that has no room.
@@ -66,7 +65,8 @@ before(async () => {
     `create table t as select g as id, (g::int8 * 7919) % 4177 as k, rpad('name ' || g % 5003, 100) as s, g::numeric / 3 as n
        from generate_series(1, ${rows}) g`,
   )
-  await db.query('analyze t')
+  await db.script(`create table longer as select id * 3 + copy as id, k, s || copy as s from t, generate_series(0, 2) copy;
+    analyze t, longer`)
 })
 after(async () => {
   await db.close()

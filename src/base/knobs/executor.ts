@@ -71,8 +71,6 @@ export const executorKnobs = {
   maxPrefetchBytes: threshold(8 * 1024 * 1024, 64),
   /** After this many items that needed no request, windows skip their dry runs until a request is made. */
   quietPrefetchItems: threshold(512, 1),
-  /** V8 hashes longer strings faster than a key map does. */
-  maxHashedKeyLength: threshold(48, 2),
   /** Block size of a spilled row store. */
   rowStoreBlockBytes: threshold(32 * 1024, 64),
   /** Rows that a window operator buffers between two checks of the time slice. */
@@ -93,8 +91,14 @@ export const executorKnobs = {
   sortKeysPerClockCheck: threshold(4096, 2),
   /** Bytes that rows beyond a limit may take before they are dropped: embeddings are large. */
   topSortSlackBytes: threshold(1 << 20, 0),
-  /** A batch with more stored bytes is decoded row by row, so that the statement can yield in between. */
-  maxGatheredSortBytes: threshold(1 << 20, 64),
+  /** Arrays of each kind that a thread keeps for the vectors of later batches. They take 13 KiB a set. */
+  maxPooledVectors: threshold(128, 1),
+  /** Rows in the first batch that is collected from an operator without batches. */
+  firstCollectedRows: threshold(32, 1, 3),
+  /** Size of the values in a collected batch. A function's results for one batch may take 16 times as much. */
+  maxBatchValueBytes: threshold(1 << 20, 16),
+  /** A larger expression is computed row by row, so that its vectors take little memory. */
+  maxVectorOperations: threshold(200, 2),
   /** Size of a batch of rows with their large values. */
   maxAssembledBatchBytes: threshold(1 << 20, 64),
   /** Keys that an index intersection reads from each input in turn. */
@@ -121,10 +125,6 @@ export const executorKnobs = {
   maxInlineValueBytes: threshold(8 * 1024, 32, 200),
   /** Longer INCLUDE columns are left out of an index entry. */
   maxIncludedBytes: threshold(2048, 16),
-  /** Strings that a batch's text dictionary caches. */
-  maxDictionaryStrings: threshold(4096, 2),
-  /** The longest of them. */
-  maxDictionaryStringBytes: threshold(128, 2),
   /** Memory of an automatic index, in multiples of work_mem. */
   automaticIndexMemoryFactor: threshold(8, 0.0001),
   /** Unread rows at which a consumer stops pulling from fragments. */
@@ -191,7 +191,6 @@ export const executorKnobs = {
 
 export const executorProbes = [
   'denseFetch',
-  'storedJoinKeys',
   'collatedKeysAbbreviated',
   'distinctParentChecks',
   'keyBatchAbandoned',

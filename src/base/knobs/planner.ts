@@ -34,7 +34,7 @@ export const plannerKnobs = {
   limitPushdown: fastPath(),
   /** min and max read one end of an index. */
   minMaxByIndex: fastPath(),
-  /** Scans, joins and aggregates run as generated loops over batches. */
+  /** Long scans read vectors, and other operators' rows are collected into batches. */
   batchExecution: fastPath(),
   /** Equalities are derived from equivalence classes. */
   impliedEqualities: fastPath(),
@@ -98,8 +98,6 @@ export const plannerKnobs = {
   minDistributedRows: threshold(20_000, 0),
   /** A smaller table cannot be divided evenly among fragments. */
   minDriverRows: threshold(5_000, 0),
-  /** Items of a text list that a batch filter compares one by one. */
-  maxBatchComparedTexts: threshold(8, 1),
   /** A column is nearly unique from this many distinct values per row on. */
   nearlyUniqueShare: threshold(0.9, 0),
   /** Late materialization: reading a row again costs as much as carrying this many through a sort. */

@@ -16,8 +16,8 @@ import { exprKey } from '../../sql/bind/scope.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import { isNondeterministic } from '../../sql/catalog/collations.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
+import type { AggregateCall } from '../../sql/execute/aggregate/calls.ts'
 import type { Eval, Execution } from '../../sql/execute/execution.ts'
-import type { AggregateCall } from '../../sql/execute/operators/aggregate.ts'
 import { jsonForm } from '../../sql/functions/json/json-output.ts'
 import { planCall } from '../../sql/plan/clauses/aggregate-plan.ts'
 import { icuCollationOf } from '../../sql/plan/expressions/collation.ts'
@@ -222,7 +222,7 @@ function stepped({ x, calls, plain }: Plan, before: State, keys: (string | null)
   const states = calls.map(({ code, site, filter, args, strict }, i) => {
     let state = code.init(site, x.types)
     if (before.states.length > 0) state = code.partial!.merge(state, before.states[i], plain)
-    const own = filter === undefined || filter(x) === true ? args.map((a) => a(x)) : undefined
+    const own = filter === undefined || filter.eval(x) === true ? args.map((a) => a.eval(x)) : undefined
     if (own !== undefined && !(strict && own.includes(null))) state = code.step(state, ...own)
     return code.partial!.save(state, plain)
   })

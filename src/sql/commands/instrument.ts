@@ -2,7 +2,7 @@
  * EXPLAIN ANALYZE: counts rows, loops, time and rejected rows of each operator, by wrapping its methods and tests for one
  * run. The plan is thrown away afterwards.
  */
-import { END, ROW } from '../../base/index.ts'
+import { END, ROW, type Step } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
 import type { ReadCounts } from '../../storage/index.ts'
 import { Gather } from '../execute/distributed/gather.ts'
@@ -38,19 +38,18 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
     const c: Counts = { rows: 0, loops: 0, micros: 0, startupMicros: 0, rejected: 0, reads }
     counts.set(operator, c)
     const open = operator.open.bind(operator)
-    const next = operator.next.bind(operator)
     let starting = true
     let running = false
     const timed = <T>(run: () => T): T => {
-      // A join's `next` calls its own `batches.start`.
-      if (running) return run()
       running = true
+      const rejected = rejectedInBatches(operator)
       if (totals !== undefined) addReads(reads, totals, -1)
       const before = clock.monotonicMicros()
       try {
         return run()
       } finally {
         running = false
+        c.rejected += rejectedInBatches(operator) - rejected
         const spent = clock.monotonicMicros() - before
         c.micros += spent
         if (starting) c.startupMicros += spent
@@ -63,30 +62,23 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
       starting = true
       timed(() => open(x))
     }
-    operator.next = (x: Execution) => {
-      if (isDry(x)) return next(x)
-      const step = timed(() => next(x))
-      if (step === ROW) c.rows++
-      if (step === ROW || step === END) starting = false
-      return step
-    }
+    const counted =
+      (take: (x: Execution) => Step, rows: () => number) =>
+      (x: Execution): Step => {
+        // An operator's `next` may call its own `nextBatch`.
+        if (isDry(x) || running) return take(x)
+        const step = timed(() => take(x))
+        if (step === ROW) c.rows += rows()
+        if (step === ROW || step === END) starting = false
+        return step
+      }
+    operator.next = counted(operator.next.bind(operator), () => 1)
+    operator.nextBatch = counted(operator.nextBatch.bind(operator), () => operator.batch!.count)
     const skip = operator.skip.bind(operator)
     operator.skip = (rows) => {
       const skipped = skip(rows)
       c.rows += skipped
       return skipped
-    }
-    const { batches } = operator
-    if (batches !== undefined) {
-      const [start, nextBatch] = [batches.start.bind(batches), batches.next.bind(batches)]
-      batches.start = (x) => (isDry(x) ? start(x) : timed(() => start(x)))
-      batches.next = (x) => {
-        if (isDry(x)) return nextBatch(x)
-        const step = timed(() => nextBatch(x))
-        if (step === ROW) c.rows += batches.batch.count
-        if (step === ROW || step === END) starting = false
-        return step
-      }
     }
     countRejected(operator instanceof LateRegisters ? operator.source : operator, c)
     if (operator instanceof Sort) operator.reports = true
@@ -104,7 +96,12 @@ function addReads(to: ReadCounts, from: ReadCounts, sign: 1 | -1): void {
   to.versionsSkipped += sign * from.versionsSkipped
 }
 
-/** Counts where the operator's condition is tested: row by row, and a batch at a time. */
+function rejectedInBatches(operator: Operator): number {
+  const own = operator instanceof LateRegisters ? operator.source : operator
+  return own instanceof Filter ? own.rejected : own instanceof TableScan ? (own.options.batch?.rejected ?? 0) : 0
+}
+
+/** Counts the rows that fail the operator's condition, where it tests them one at a time. */
 function countRejected(operator: Operator, c: Counts): void {
   const counted =
     (test: Eval): Eval =>
@@ -123,12 +120,4 @@ function countRejected(operator: Operator, c: Counts): void {
   if (!(operator instanceof TableScan)) return
   const options = operator.options as { filter: Eval | undefined }
   if (options.filter !== undefined) options.filter = counted(options.filter)
-  const { batch } = operator.options
-  if (batch === undefined) return
-  const select = batch.select.bind(batch)
-  batch.select = (entries, types) => {
-    const left = select(entries, types)
-    c.rejected += entries.count - left
-    return left
-  }
 }

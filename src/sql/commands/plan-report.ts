@@ -146,6 +146,7 @@ export class PlanReport {
       if (label === 'Filter' && rejected > 0)
         detail(`Rows Removed by Filter: ${Math.round(rejected / Math.max(1, measured!.loops))}`)
     }
+    if (this.#options.verbose && node.isVectorized) detail('Vectorized: true')
     if (this.#options.buffers && measured !== undefined) for (const line of readLines(measured.reads)) detail(line)
     for (const { node: input, name: subplan } of node.inputs) {
       if (subplan !== undefined) detail(subplan)

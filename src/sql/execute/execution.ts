@@ -3,8 +3,8 @@
  *
  *   scan writes r[3], r[4]  →  filter reads r[3]  →  project writes r[9]  →  the sink reads r[9]
  *
- * Rows are never copied between operators: each column of each plan node has its register. Operators that must keep
- * rows (sort, hash) save and restore the registers that are needed above them.
+ * Each column of each plan node has its register. Operators exchange one row in the registers, or a batch with a vector
+ * for each register (vector/batch.ts). Those that keep rows save only the registers that are needed above them.
  *
  * Not here: planning, the client's row format.
  */
@@ -13,11 +13,11 @@ import { DbError, knobs, type Step, WAIT } from '../../base/index.ts'
 import type { Transaction } from '../../transaction/index.ts'
 import type { Query } from '../query.ts'
 import type { TypeContext, Value } from '../types/type.ts'
-import type { BatchSource } from './batch/row-batch.ts'
 import type { Check } from './constraints/checks.ts'
 import type { NamedTransition } from './constraints/transition-tables.ts'
 import type { ExecutionSession } from './session.ts'
 import type { Draws } from './speculation.ts'
+import type { Batch } from './vector/batch.ts'
 
 export type Eval = (x: Execution) => Value
 
@@ -253,8 +253,15 @@ export abstract class Operator {
   skip(_rows: number): number {
     return 0
   }
-  /** Set by the planner if the rows can also be read in batches. */
-  batches: BatchSource | undefined = undefined
+  /** Whether `nextBatch` works. A consumer may go on with `next` after a batch, but not the other way round. */
+  get hasBatches(): boolean {
+    return false
+  }
+  /** After ROW, `batch` has at least one row, and is valid until the next call. */
+  nextBatch(_x: Execution): Step {
+    throw new DbError('internal_error', 'the operator has no batches')
+  }
+  batch: Batch | undefined = undefined
   /** The filter of a table method's scan. EXPLAIN ANALYZE counts the rows that it removes. */
   get rowFilter(): { readonly eval: Eval } | undefined {
     return undefined
@@ -296,6 +303,8 @@ export interface NodeDescription {
   readonly on?: { readonly kind: 'Relation' | 'CTE' | 'Function'; readonly name: string; readonly schema?: number }
   readonly alias?: string
   readonly details?: readonly (readonly [label: string, text: string | readonly string[]])[]
+  /** It reads a table in batches. */
+  readonly isVectorized?: boolean
   /** What FORMAT JSON says in other words than `name`, or besides: "Node Type", "Join Type". */
   readonly properties?: Readonly<Record<string, string>>
 }

@@ -59,7 +59,8 @@ export class Concatenation {
     this.#prefetcher?.start(parts.length)
   }
 
-  next(x: Execution): Step {
+  /** @param taker gets the next batch, in place of a row */
+  next(x: Execution, taker?: Operator): Step {
     for (; this.#at < this.#parts.length; this.#at++) {
       const part = this.#parts[this.#at]
       if (!this.#open) {
@@ -68,7 +69,8 @@ export class Concatenation {
         part.open(x)
         this.#open = true
       }
-      const step = part.next(x)
+      const step = taker === undefined ? part.next(x) : part.nextBatch(x)
+      if (taker !== undefined) taker.batch = part.batch
       if (step !== END) return step
       part.close(x)
       this.#open = false

@@ -9,10 +9,8 @@
 import { bounded, isBounded, spend } from '../bind/effort.ts'
 import { conjuncts, exprKey, forEachChild, sameExpr, someChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
-import { addTopFilter } from '../execute/batch/runtime-filter.ts'
 import { WithTransitions } from '../execute/constraints/transition-tables.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
-import { Unique } from '../execute/operators/aggregate.ts'
 import {
   type Computation,
   Limit,
@@ -22,14 +20,15 @@ import {
   limitOf as rowsOf,
   type SetComputation,
 } from '../execute/operators/basic.ts'
+import { Unique } from '../execute/operators/distinct.ts'
 import { Sort } from '../execute/operators/sort.ts'
 import { rowOrder, type SortKey } from '../execute/operators/sort-order.ts'
-import { BatchedScan } from '../execute/scan/scan.ts'
+import { BatchedScan } from '../execute/scan/batched-scan.ts'
+import { addTopFilter } from '../execute/scan/runtime-filter.ts'
 import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
-import { batchesOf } from './clauses/batch-plan.ts'
 import { distinctRows, ordersDuplicatesTogether, sortsBeforeDistinct } from './clauses/distinct.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
 import { planLateColumns } from './clauses/late-columns.ts'
@@ -227,7 +226,7 @@ function lateColumns(
   if (limit === undefined) return undefined
   const read = Math.min(rows, limited + (rowsExpected(scope, offset) ?? 0))
   // A top-N sort of batches by a column decodes only the rows that beat those that it has.
-  const isFiltered = orderBy[0]?.expr.kind === 'var' && batchesOf(input) !== undefined
+  const isFiltered = orderBy[0]?.expr.kind === 'var' && input.hasBatches
   const sorts = orderBy.length > 0 && !sorted
   // A scan without a filter skips the rows of OFFSET.
   if (!sorts && input instanceof BatchedScan && input.options.filter === undefined) return undefined
@@ -293,7 +292,13 @@ export function registerOf(scope: PlanScope, expr: Expr, computations: Computati
   if (compiled.register !== undefined) return compiled.register
   const register = scope.builder.allocate()
   scope.builder.noteType(register, typeOf(scope, expr.type))
-  computations.push({ eval: compiled.eval, register, uses: compiled.uses, suspends: compiled.suspends })
+  computations.push({
+    eval: compiled.eval,
+    register,
+    uses: compiled.uses,
+    suspends: compiled.suspends,
+    term: compiled.term,
+  })
   return register
 }
 
@@ -369,7 +374,6 @@ export function planSort(
   // Volatile targets are computed once, before the sort, so that what is shown is what was sorted.
   const operator = computations.length === 0 ? input : new Project(input, computations)
   if (keys.length === 0) return operator
-  operator.batches = batchesOf(operator)
   const sort = new Sort(operator, keys, registerTypes(scope), limit?.count, limit?.offset)
   addTopFilter(sort)
   return sort

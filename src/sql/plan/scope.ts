@@ -153,6 +153,10 @@ export class PlanBuilder {
   }
   pace = knobs.rowsPerClockCheck
 
+  /** Whether the finished plan has calls or locks whose order a user can see. Operators then read no rows ahead. */
+  readonly isOrderVisible = (): boolean =>
+    this.calls.effects > 0 || this.callsVolatileRoutine || this.callsNextval || this.hasLockingClause
+
   get clustered(): boolean {
     return this.context.fenceOf !== undefined
   }

@@ -23,6 +23,7 @@ export class LsmFound implements Found {
   valueStart = 0
   valueEnd = 0
   timestamp: Timestamp = 0
+  acceptsColumns = false
   /** What the read waits for. */
   wantedFile: TableFile | undefined
   wantedBlock = 0
@@ -183,6 +184,11 @@ export class LsmReader {
     found.loaded = undefined
     if ((run.infoOf(i) & deletionBit) !== 0) return END
     const { columns } = run
+    if (columns !== undefined && found.acceptsColumns && !columns.exceptions?.[i]) {
+      found.slab = run
+      found.valueStart = i
+      return ROW
+    }
     if (columns !== undefined) {
       readTuples.reserve(columns.longestEntry)
       found.slab = readTuples.slab

@@ -11,11 +11,14 @@
  * Not here: which conditions are keys, and when the index pays (plan/paths/automatic-path.ts).
  */
 import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
+import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { type Condition, Filter, union } from '../operators/basic.ts'
 import { requireRealRun } from '../speculation.ts'
-import { type KeyPart, keyValue } from './join.ts'
-import { JoinTable } from './join-table.ts'
+import { evaluateAll } from '../vector/evaluate.ts'
+import { BatchReader } from '../vector/rows.ts'
+import { HashedRows } from './hashed-rows.ts'
+import type { KeyPart } from './join.ts'
 
 export interface AutomaticIndexOptions {
   /** All rows, whatever is asked for. */
@@ -45,12 +48,14 @@ export class AutomaticIndex extends Operator {
   readonly #options: AutomaticIndexOptions
   readonly #search: Operator
   /** What is open: one of the inputs, or none while the table is asked. */
-  #input: Operator | undefined
+  #input: Pick<Operator, 'open' | 'next' | 'close'> | undefined
   /** Being filled. */
-  #filling: JoinTable | undefined
+  #filling: HashedRows | undefined
   #bytes = 0
-  #table: JoinTable | undefined
-  #registers: readonly number[] = []
+  #table: HashedRows | undefined
+  #reader: BatchReader | undefined
+  #read: ReadonlySet<number> = new Set()
+  readonly #askedTypes: readonly Type[]
   #started = false
   /** The next row that was found, −1: there is none. */
   #chain = -1
@@ -60,6 +65,7 @@ export class AutomaticIndex extends Operator {
   constructor(options: AutomaticIndexOptions) {
     super()
     this.#options = options
+    this.#askedTypes = options.asked.map((key) => key.type)
     this.#search = options.search ?? new Filter(options.all, options.test)
   }
   produces(): readonly number[] {
@@ -72,15 +78,16 @@ export class AutomaticIndex extends Operator {
     return []
   }
   require(needed: ReadonlySet<number>): void {
-    const { search, all, test, had } = this.#options
+    const { all, test, had } = this.#options
     const read = had.reduce((all, k) => union(all, k.uses), union(needed, test.uses))
-    all.require(read)
-    search?.require(read)
+    this.#read = union(read, new Set(this.produces()))
+    all.require(this.#read)
+    this.#search.require(read)
   }
   open(x: Execution): void {
     const { all, kept, registers, epoch } = this.#options
     if (epoch !== undefined && x.r[epoch] !== x.session.epoch.value) {
-      if (x.r[kept] instanceof JoinTable) x.shrink(this.#bytes)
+      if (x.r[kept] instanceof HashedRows) x.shrink(this.#bytes)
       x.r[kept] = undefined
       x.r[epoch] = x.session.epoch.value
     }
@@ -89,15 +96,15 @@ export class AutomaticIndex extends Operator {
     this.#held = false
     this.#input = undefined
     this.#filling = undefined
-    this.#table = known instanceof JoinTable ? known : undefined
+    this.#table = known instanceof HashedRows ? known : undefined
     if (this.#table !== undefined) return
     if (known === undefined) x.r[kept] = searched
     if (known === searched) {
-      this.#registers = [...registers.values()]
-      this.#filling = new JoinTable(this.#registers, false)
+      this.#filling = new HashedRows([...registers.values()], this.#options.had.length)
+      this.#reader = new BatchReader(all, this.#read, () => false)
       this.#bytes = 0
     }
-    this.#input = known === searched ? all : this.#search
+    this.#input = known === searched ? this.#reader! : this.#search
     this.#input.open(x)
   }
   next(x: Execution): Step {
@@ -109,11 +116,12 @@ export class AutomaticIndex extends Operator {
     return this.#find(x, this.#table)
   }
   /** END: the table is there, or was given up and the search is open. */
-  #fill(x: Execution, table: JoinTable): Step {
+  #fill(x: Execution, table: HashedRows): Step {
     requireRealRun(x)
-    const { all, had, kept } = this.#options
+    const { had, kept } = this.#options
+    const all = this.#reader!
     for (;;) {
-      const step = all.next(x)
+      const step = all.nextBatch(x)
       if (step === END) {
         table.index('oldest')
         this.#table = table
@@ -121,9 +129,13 @@ export class AutomaticIndex extends Operator {
         break
       }
       if (step !== ROW) return step
-      const key = keyValue(x, had)
-      if (key === undefined) continue
-      const bytes = table.add(key, x.r)
+      const keys = evaluateAll(x, all.batch!, had)
+      table.add(
+        all.batch!.slice(0, keys[0].count),
+        keys,
+        had.map((key) => key.type),
+      )
+      const bytes = table.size - this.#bytes
       this.#bytes += bytes
       x.grow(bytes)
       if (this.#bytes > x.session.cachedSettings.workMemory * knobs.automaticIndexMemoryFactor) {
@@ -141,16 +153,21 @@ export class AutomaticIndex extends Operator {
     }
     return END
   }
-  #find(x: Execution, table: JoinTable): Step {
+  #find(x: Execution, table: HashedRows): Step {
     const { asked, condition } = this.#options
     if (!this.#started) {
-      const key = keyValue(x, asked)
-      this.#chain = key === undefined ? -1 : table.find(key)
+      this.#chain =
+        table.heads[
+          table.keys.findOne(
+            asked.map((key) => key.eval(x)),
+            this.#askedTypes,
+          ) + 1
+        ]
       this.#started = true
     }
     while (this.#chain >= 0) {
       if (!this.#held) {
-        table.load(this.#chain, x.r, this.#registers)
+        table.rows.load(this.#chain, x.r)
         if ((++this.#count & (x.pace - 1)) === 0 && x.spent) {
           this.#held = true
           return YIELD
@@ -159,7 +176,7 @@ export class AutomaticIndex extends Operator {
       this.#held = true
       const pass = condition === undefined || condition.eval(x) === true
       this.#held = false
-      this.#chain = table.after(this.#chain)
+      this.#chain = table.following[this.#chain]
       if (pass) return ROW
     }
     return END

@@ -1,294 +1,363 @@
 /**
- * The hash join: the right side in a hash table, the left side probes it.
+ * The hash join: the right side goes into a hash table, and batches of the left side probe it. A joined batch holds only the
+ * positions of its rows on both sides.
  *
- * Not here: what becomes of a table that grows too large (join-batches.ts), probing in batches (hash-probe.ts).
+ * Not here: a table that outgrows its memory (join-batches.ts).
  */
-
-import { END, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
-import { uuidOid } from '../../types/oids.ts'
-import type { Type } from '../../types/type.ts'
-import type { BatchSource } from '../batch/row-batch.ts'
+import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { batchCapacity } from '../../../transaction/index.ts'
+import type { Type, Value } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { Condition } from '../operators/basic.ts'
-import type { RowDecoder } from '../scan/decoder.ts'
-import type { HashProbe } from './hash-probe.ts'
+import { Arena } from '../vector/arena.ts'
+import { BareBatch, type Batch, Selection } from '../vector/batch.ts'
+import { JoinedBatch } from '../vector/column-store.ts'
+import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
+import { BatchReader, RowCursor } from '../vector/rows.ts'
+import { isPlain } from '../vector/term.ts'
+import { constantVector } from '../vector/vector.ts'
+import { HashedRows } from './hashed-rows.ts'
 import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
 import { JoinBatches } from './join-batches.ts'
-import { JoinTable } from './join-table.ts'
 
-export class HashJoin extends Join {
-  declare batches: HashProbe | undefined
+export interface HashJoinOptions {
   readonly keys: readonly JoinKey[]
   readonly condition: Condition | undefined
   readonly keyText: string
   readonly typeOfRegister: (register: number) => Type | undefined
+  /** Whether the statement has calls or locks whose order a user can see. */
+  readonly hasEffects: () => boolean
+  /** How often the rows have been divided already. */
+  readonly level?: number
+}
+
+interface Side {
+  readonly reader: BatchReader
+  readonly keys: readonly KeyPart[]
+  readonly types: readonly Type[]
+}
+
+export class HashJoin extends Join {
+  readonly keys: readonly JoinKey[]
+  readonly condition: Condition | undefined
+  readonly keyText: string
   /** Left rows keep their order only as long as nothing goes to disk. */
   spills: boolean
   expectedRight = Number.POSITIVE_INFINITY
-  /** How often the rows have been divided already. */
-  readonly level: number
+  readonly #options: HashJoinOptions
+  readonly #arena = new Arena()
   /** The registers that are read above. */
-  needed: ReadonlySet<number> = new Set()
-  /** The right side's batches, if it is a sequential scan and the only key is one of its UUID columns. */
-  storedKeys: BatchSource | undefined
-  /** Set once this execution reads them: the decoder of the other columns. Null if it does not. */
-  #withoutKey: RowDecoder | null | undefined
-  #keylessDecoder: RowDecoder | undefined
-  #limit = 0
+  #needed: ReadonlySet<number> = new Set()
+  #left!: Side
+  #right!: Side
+  #output: RowCursor | undefined
+  #phase: 'closed' | 'build' | 'probe' | 'unmatched' | 'spilled' = 'closed'
+  #table: HashedRows | undefined
   #partitions: JoinBatches | undefined
-  /** Undefined once the join has spilled. */
-  table: JoinTable | undefined
-  #built = false
-  #opened = false
-  /** The next row that has the left row's key, −1: there is none. */
-  #chain = -1
-  #matched = false
-  #probing = false
-  #held = false
-  /** After the left side's end: the next row that may have matched nothing, −1 before. */
-  #tail = -1
+  #limit = 0
   #bytes = 0
-  readonly #leftKey: readonly KeyPart[]
-  readonly #rightKey: readonly KeyPart[]
+  /** The kept row of NULLs that stands for no match. It follows the right side's rows. */
+  #nullRow = 0
+  /** Of a right or full join: 1 for each right row that has matched. */
+  #marks: Uint8Array | undefined
+  /** The left batch, each row's next match or -1, and the next row, which may have matched already. */
+  #probed: Batch | undefined
+  #matches: Int32Array | undefined
+  #at = 0
+  #hasMatched = false
+  /** Loads the left batch's rows for a condition that is tested pair by pair. */
+  #loader: RowLoader | undefined
 
-  constructor(
-    type: JoinType,
-    left: Operator,
-    right: Operator,
-    keys: readonly JoinKey[],
-    condition: Condition | undefined,
-    keyText: string,
-    typeOfRegister: (register: number) => Type | undefined,
-    level = 0,
-  ) {
+  constructor(type: JoinType, left: Operator, right: Operator, options: HashJoinOptions) {
     super(type, left, right)
-    this.keys = keys
-    this.condition = condition
-    this.keyText = keyText
-    this.typeOfRegister = typeOfRegister
-    this.spills = keys.length > 0
-    this.level = level
-    this.#leftKey = keys.map((k) => k.left)
-    this.#rightKey = keys.map((k) => k.right)
+    this.#options = options
+    this.keys = options.keys
+    this.condition = options.condition
+    this.keyText = options.keyText
+    this.spills = options.keys.length > 0
   }
   protected override pipelinedInputs(): readonly Operator[] {
     return [this.left]
   }
   require(needed: ReadonlySet<number>): void {
-    this.needed = needed
+    this.#needed = needed
     this.requireKeyed(needed, this.keys, this.condition)
-  }
-  open(x: Execution): void {
-    const hasUuidKeys = this.keys.length === 1 && this.keys[0].left.type.oid === uuidOid
-    this.table = new JoinTable(this.rightKept, this.#outer, hasUuidKeys)
-    this.#withoutKey = undefined
-    this.#built = false
-    this.#opened = false
-    this.#chain = -1
-    this.#probing = false
-    this.#held = false
-    this.#tail = -1
-    this.leftRows = 0
-    this.batches?.reset()
-    // Without keys all rows are equal: nothing would divide them.
-    this.#limit = this.spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
-    this.right.open(x)
-  }
-  /** Right rows that match nothing are part of the result. */
-  get #outer(): boolean {
-    return this.type === 'right' || this.type === 'full'
-  }
-  #readRight(x: Execution): Step {
-    const table = this.table!
-    if (this.#withoutKey === undefined) this.#withoutKey = this.#startStoredKeys(x)
-    const decoder = this.#withoutKey
-    for (;;) {
-      const step = decoder === null ? this.right.next(x) : this.storedKeys!.next(x)
-      if (step !== ROW) return step
-      if (decoder === null) this.#add(x, keyValue(x, this.#rightKey))
-      else this.#addBatch(x, decoder)
-      if (this.#bytes > this.#limit) {
-        // A lower bound, which is reason enough to plan again if the estimate was far below it.
-        if (table.rows > this.expectedRight) this.observeRight?.(x, this.right, table.rows)
-        this.#partitions = this.#divide(x)
-        if (this.#partitions !== undefined) return END
-        this.#limit = Number.POSITIVE_INFINITY
+    const { hasEffects } = this.#options
+    const sideOf = (name: 'left' | 'right', registers: readonly number[]): Side => {
+      const keys = this.keys.map((key) => key[name])
+      const isOrdered = name === 'right' && keys.every(isPlain) ? () => false : hasEffects
+      return {
+        reader: new BatchReader(this[name], new Set(registers), isOrdered),
+        keys,
+        types: keys.map((k) => k.type),
       }
     }
+    this.#left = sideOf('left', this.leftKept)
+    this.#right = sideOf('right', this.rightKept)
   }
-  #add(x: Execution, key: unknown): void {
-    if (key === undefined && !this.#outer) return
-    const bytes = this.table!.add(key, x.r)
-    this.#bytes += bytes
-    x.grow(bytes)
+  open(x: Execution): void {
+    this.#release(x)
+    this.#table = new HashedRows(this.rightKept, this.keys.length)
+    this.#phase = 'build'
+    this.leftRows = 0
+    // Without keys all rows are equal: nothing would divide them.
+    this.#limit = this.spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
+    this.#right.reader.open(x)
   }
-  /** A key that is read above has to be decoded anyway. */
-  #startStoredKeys(x: Execution): RowDecoder | null {
-    const source = this.storedKeys
-    if (source === undefined || this.rightRegisters.includes(this.#rightKey[0].register!) || source.start(x) !== ROW)
-      return null
-    probe('storedJoinKeys')
-    return (this.#keylessDecoder ??= source.scan.decoderOf(new Set(this.rightRegisters)))
+  /** Right rows that match nothing are part of the result. */
+  get #keepsRight(): boolean {
+    return this.type === 'right' || this.type === 'full'
   }
-  #addBatch(x: Execution, decoder: RowDecoder): void {
-    const { batch } = this.storedKeys!
-    const register = this.#rightKey[0].register!
-    const column = batch.columnOf(register)
-    x.r[register] = null
-    for (let i = 0; i < batch.count; i++) {
-      batch.load(x, i, decoder)
-      this.#add(x, batch.uuidAt(column, i) ?? undefined)
+  get #keepsLeft(): boolean {
+    return this.type === 'left' || this.type === 'full' || this.type === 'anti'
+  }
+
+  override get hasBatches(): boolean {
+    return true
+  }
+  next(x: Execution): Step {
+    this.#output ??= new RowCursor([...this.produced()].filter((register) => this.#needed.has(register)))
+    return this.#output.next(x, this, this.rowGoal)
+  }
+  override nextBatch(x: Execution): Step {
+    for (;;) {
+      this.#arena.advance()
+      const phase = this.#phase
+      if (phase === 'spilled') return this.#partitions!.nextBatch(x, this)
+      if (phase === 'unmatched') return this.#unmatched(x)
+      const step = phase === 'build' ? this.#build(x) : this.#probe(x)
+      if (step !== END) return step
     }
-    // It throws the error of a row after these.
-    batch.clear()
   }
-  /** Hands what is in the table over to batches; undefined where it has to stay. */
-  #divide(x: Execution): JoinBatches | undefined {
-    const { type, left, right, leftKept, rightKept, typeOfRegister } = this
-    const batches = JoinBatches.begin(x, this.level, {
-      left: { input: left, registers: leftKept, keepAll: type !== 'inner' && type !== 'semi' && type !== 'right' },
-      right: { input: right, registers: rightKept, keepAll: this.#outer },
+
+  /** Returns END when the phase is over. */
+  #build(x: Execution): Step {
+    const table = this.#table!
+    const { reader, keys, types } = this.#right
+    for (;;) {
+      const step = reader.nextBatch(x)
+      if (step === END) break
+      if (step !== ROW) return step
+      const vectors = evaluateAll(x, reader.batch!, keys)
+      table.add(reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count), vectors, types)
+      this.#count(x)
+      if (this.#bytes <= this.#limit) continue
+      // A lower bound, which is reason enough to plan again if the estimate was far below it.
+      if (table.rows.count > this.expectedRight) this.observeRight?.(x, this.right, table.rows.count)
+      if (this.#divide(x)) return END
+      this.#limit = Number.POSITIVE_INFINITY
+    }
+    this.#nullRow = table.rows.count
+    this.observeRight?.(x, this.right, table.rows.count)
+    table.index('newest')
+    if (this.type === 'left' || this.type === 'full') table.rows.appendNulls(this.#arena)
+    if (this.#keepsRight) this.#marks = new Uint8Array(table.rows.count)
+    this.#count(x)
+    reader.close(x)
+    this.#phase = 'probe'
+    this.#left.reader.open(x)
+    return END
+  }
+  #count(x: Execution): void {
+    const more = this.#table!.size - this.#bytes
+    this.#bytes += more
+    x.grow(more)
+  }
+
+  /** Hands the table's rows over to files. Returns false if they have to stay. */
+  #divide(x: Execution): boolean {
+    const { type, leftKept, rightKept } = this
+    const { typeOfRegister, level = 0 } = this.#options
+    const partitions = JoinBatches.begin(x, level, {
+      left: { input: this.#left.reader, registers: leftKept, keepAll: this.#keepsLeft },
+      right: { input: this.#right.reader, registers: rightKept, keepAll: this.#keepsRight },
       typeOfRegister,
-      keyOf: (side) => keyValue(x, side === 'left' ? this.#leftKey : this.#rightKey),
-      join: (l, r, level) => {
-        const { keys, condition, keyText } = this
-        const join = new HashJoin(type, l, r, keys, condition, keyText, typeOfRegister, level)
-        join.require(this.needed)
+      keyOf: (side) => keyValue(x, (side === 'left' ? this.#left : this.#right).keys),
+      join: (left, right, next) => {
+        const join = new HashJoin(type, left, right, { ...this.#options, level: next })
+        join.require(this.#needed)
         return join
       },
     })
-    if (batches === undefined) return undefined
-    x.shrink(this.#bytes)
-    this.#bytes = 0
-    const scan = this.#withoutKey && this.storedKeys!.scan
-    const keyAt = scan ? rightKept.indexOf(this.#rightKey[0].register!) : -1
-    scan?.resume(scan.batch.count)
-    this.table!.visit((key, values) => {
-      if (keyAt >= 0) values[keyAt] = key ?? null
-      batches.take(x, key, values)
-    })
-    this.table = undefined
-    return batches
-  }
-  buildRegisters(): readonly number[] {
-    return this.right.produces()
-  }
-  /** Returns END once the right side is read. */
-  build(x: Execution): Step {
-    if (this.#built) return END
-    const step = this.#readRight(x)
-    if (step !== END) return step
-    this.#built = true
-    if (this.#partitions === undefined) this.#endBuild(x)
-    return END
-  }
-  next(x: Execution): Step {
-    const started = this.batches === undefined ? this.build(x) : this.batches.start(x)
-    if (started !== END) return started === ROW ? this.batches!.nextRow(x) : started
-    if (this.#partitions !== undefined) return this.#partitions.next(x)
-    const { type, condition } = this
-    const registers = this.rightRegisters
-    const table = this.table!
-    for (;;) {
-      if (this.#tail >= 0) return this.#unmatched(x)
-      if (!this.#probing) {
-        const step = this.left.next(x)
-        if (step === END) {
-          this.observeLeft?.(x, this.left, this.leftRows)
-          if (!this.#outer) return END
-          this.#tail = 0
-          continue
-        }
-        if (step !== ROW) return step
-        this.leftRows++
-        const key = keyValue(x, this.#leftKey)
-        this.#chain = key === undefined ? -1 : table.find(key)
-        this.#probing = true
-        this.#matched = false
-      }
-      while (this.#chain >= 0) {
-        const row = this.#chain
-        if (!this.#held) {
-          table.load(row, x.r, registers)
-          if (x.tick()) {
-            this.#held = true
-            return YIELD
-          }
-        }
-        if (condition !== undefined) {
-          this.#held = true
-          const pass = condition.eval(x)
-          this.#held = false
-          if (pass !== true) {
-            this.#chain = table.after(row)
-            continue
-          }
-        }
-        this.#held = false
-        table.mark(row)
-        this.#matched = true
-        this.#chain = table.after(row)
-        if (type === 'semi') {
-          this.#probing = false
-          return ROW
-        }
-        if (type === 'anti') {
-          this.#chain = -1
-          break
-        }
-        return ROW
-      }
-      this.#probing = false
-      if (!this.#matched && (type === 'left' || type === 'full' || type === 'anti')) {
-        this.nullRight(x)
-        return ROW
-      }
+    if (partitions === undefined) return false
+    this.#partitions = partitions
+    this.#phase = 'spilled'
+    const { rows } = this.#table!
+    this.#release(x)
+    for (let row = 0; row < rows.count; row++) {
+      rows.load(row, x.r)
+      const key = keyValue(x, this.#right.keys)
+      if (key === undefined && !this.#keepsRight) continue
+      partitions.take(
+        x,
+        key,
+        rightKept.map((register): Value => x.r[register]),
+      )
     }
+    return true
   }
-  #endBuild(x: Execution): void {
-    this.observeRight?.(x, this.right, this.table!.rows)
-    this.table!.index('newest')
-    this.right.close(x)
-    this.left.open(x)
-    this.#opened = true
+
+  /** Returns END if it has no rows yet. */
+  #probe(x: Execution): Step {
+    if (this.#probed === undefined || this.#at === this.#probed.count) {
+      const step = this.#readLeft(x)
+      if (step !== ROW) return step
+    } else if (x.spent) return YIELD
+    const { condition } = this
+    const arena = this.#arena
+    const [rows, matches] = [arena.integers(), arena.integers()]
+    const tests = this.type === 'inner' ? condition?.tests : undefined
+    const isTested = condition !== undefined && tests === undefined
+    const count = isTested ? this.#testPairs(x, rows, matches) : this.#pair(x, rows, matches)
+    if (count === 0) return END
+    if (this.#marks !== undefined) for (let i = 0; i < count; i++) this.#marks[matches[i]] = 1
+    const left = new Selection(this.#probed!, rows, count, arena)
+    const joined =
+      this.type === 'semi' || this.type === 'anti' ? left : new JoinedBatch(left, this.#table!.rows, matches, arena)
+    this.batch = tests === undefined ? joined : filter(x, joined, tests)
+    return this.batch.count > 0 ? ROW : END
   }
-  /** Returns the test for a value of the only key, once the right side is read. Undefined if that has spilled. */
-  keyTest(): ((value: number) => boolean) | undefined {
-    const table = this.table
-    const { type } = this.#leftKey[0]
-    return table && ((value) => table.find((value | 0) === value ? value : type.key(value)) >= 0)
+  #readLeft(x: Execution): Step {
+    const { reader, keys, types } = this.#left
+    this.#probed = this.#loader = undefined
+    this.#at = 0
+    const step = reader.nextBatch(x)
+    if (step === END) {
+      this.observeLeft?.(x, this.left, this.leftRows)
+      this.#phase = 'unmatched'
+    }
+    if (step !== ROW) return step
+    const vectors = evaluateAll(x, reader.batch!, keys)
+    const batch = (this.#probed = reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count))
+    this.#matches = this.#table!.find(batch, vectors, types, batch.count)
+    this.leftRows += batch.count
+    return ROW
   }
+
+  /** Writes the positions of the next pairs, and returns their count. */
+  #pair(x: Execution, rows: Int32Array, out: Int32Array): number {
+    const { type } = this
+    const { following, isUnique } = this.#table!
+    const matches = this.#matches!
+    const end = this.#probed!.count
+    const keepsLeft = this.#keepsLeft
+    const nullRow = this.#nullRow
+    let i = this.#at
+    let count = 0
+    if (type === 'semi' || type === 'anti' || (isUnique && !keepsLeft))
+      for (const flip = type === 'anti' ? 0 : 1; i < end; i++) {
+        rows[count] = i
+        out[count] = matches[i]
+        count += (matches[i] >>> 31) ^ flip
+      }
+    else
+      for (const most = Math.min(batchCapacity, Math.max(end, x.pace)); i < end && count < most; ) {
+        const match = matches[i]
+        if (match >= 0 || keepsLeft) {
+          rows[count] = i
+          out[count++] = match < 0 ? nullRow : match
+        }
+        if (match < 0 || (matches[i] = following[match]) < 0) i++
+      }
+    this.#at = i
+    return count
+  }
+
+  /** As `#pair`, for a condition that decides about unmatched rows, suspends or has effects. In the last two cases it returns each row at once. */
+  #testPairs(x: Execution, rows: Int32Array, out: Int32Array): number {
+    const { type } = this
+    const { eval: test, uses, tests } = this.condition!
+    const { following, rows: kept } = this.#table!
+    const matches = this.#matches!
+    const batch = this.#probed!
+    const loader = (this.#loader ??= new RowLoader(
+      batch,
+      this.leftKept.filter((register) => uses.has(register)),
+    ))
+    const columns = kept.columns.filter((_, k) => uses.has(kept.registers[k]))
+    const registers = kept.registers.filter((register) => uses.has(register))
+    const most = tests === undefined ? 1 : batchCapacity
+    let count = 0
+    try {
+      for (let left = x.pace; this.#at < batch.count && count < most && left > 0; left--) {
+        const i = this.#at
+        const match = matches[i]
+        if (match >= 0) {
+          loader.load(x, i)
+          for (let k = 0; k < columns.length; k++) x.r[registers[k]] = columns[k].valueAt(match)
+          const passes = test(x) === true
+          matches[i] = passes && (type === 'semi' || type === 'anti') ? -1 : following[match]
+          this.#hasMatched ||= passes
+          if (passes && type !== 'anti') {
+            rows[count] = i
+            out[count++] = match
+          }
+          if (matches[i] >= 0) continue
+        }
+        if (!this.#hasMatched && this.#keepsLeft) {
+          rows[count] = i
+          out[count++] = this.#nullRow
+        }
+        this.#hasMatched = false
+        this.#at++
+      }
+    } catch (error) {
+      if (!(error instanceof DbError) || count === 0) throw error
+      this.#arena.failure = error
+    }
+    return count
+  }
+
   #unmatched(x: Execution): Step {
-    const table = this.table!
-    while (this.#tail < table.rows) {
-      if (x.tick()) return YIELD
-      const row = this.#tail++
-      if (table.isMarked(row)) continue
-      this.nullLeft(x)
-      table.load(row, x.r, this.rightRegisters)
-      return ROW
-    }
-    return END
+    const marks = this.#marks
+    if (marks === undefined) return END
+    if (x.spent) return YIELD
+    const arena = this.#arena
+    const matches = arena.integers()
+    let count = 0
+    for (; this.#at < this.#nullRow && count < x.pace; this.#at++)
+      if (marks[this.#at] === 0) matches[count++] = this.#at
+    if (count === 0) return END
+    const nulls = this.leftKept.map(() => constantVector(null, count))
+    this.batch = new JoinedBatch(
+      new BareBatch(count, arena, x.r).with(this.leftKept, nulls),
+      this.#table!.rows,
+      matches,
+      arena,
+    )
+    return ROW
   }
+
+  /** Returns the rows of a scan whose value of the only key is in the table. */
+  keepMatching(batch: Batch): Batch {
+    if (this.#phase !== 'probe') return batch
+    const { keys, types } = this.#left
+    const rows = this.#table!.find(batch, [batch.column(keys[0].register!)], types, batch.count)
+    let count = 0
+    for (let i = 0; i < batch.count; i++) if (rows[i] >= 0) rows[count++] = i
+    return batch.select(rows, count)
+  }
+
   close(x: Execution): void {
-    if (this.#partitions !== undefined) this.#partitions.close(x)
-    else {
-      if (this.#opened) this.left.close(x)
-      if (!this.#built) this.right.close(x)
-    }
+    const phase = this.#phase
+    this.#phase = 'closed'
+    if (phase === 'spilled') this.#partitions!.close(x)
+    else if (phase !== 'closed') (phase === 'build' ? this.#right : this.#left).reader.close(x)
     this.#partitions = undefined
-    this.#opened = false
-    this.table = undefined
-    this.batches?.reset()
-    this.#chain = -1
-    this.#tail = -1
+    this.#release(x)
+  }
+  #release(x: Execution): void {
+    this.#arena.release()
+    this.#output?.start()
+    this.batch = this.#table = this.#marks = this.#probed = this.#matches = this.#loader = undefined
+    this.#at = 0
+    this.#hasMatched = false
     x.shrink(this.#bytes)
     this.#bytes = 0
   }
   describe(): NodeDescription {
     const details: [string, string][] = [['Hash Cond', this.keyText]]
     if (this.condition !== undefined) details.push(['Join Filter', this.condition.text])
-    const name = `${this.batches === undefined ? '' : 'Batch '}Hash${typeNames[this.type]} Join`
-    return { name, details, properties: this.jsonType('Hash Join') }
+    return { name: `Hash${typeNames[this.type]} Join`, details, properties: this.jsonType('Hash Join') }
   }
 }

@@ -19,7 +19,7 @@ const batchCount = 1 << levelBits
 const levels = 32 / levelBits
 
 export interface JoinSide {
-  readonly input: Operator
+  readonly input: Pick<Operator, 'open' | 'next' | 'close'>
   /** What is kept of a row: all that the join reads and hands on. */
   readonly registers: readonly number[]
   /** Rows without a key, which match nothing, are part of the result. */
@@ -78,7 +78,8 @@ export class JoinBatches {
     this.#rows.right[this.#batchOf(key)].push(x, row)
   }
 
-  next(x: Execution): Step {
+  /** @param taker gets the batch */
+  nextBatch(x: Execution, taker: Operator): Step {
     while (this.#side !== undefined) {
       const step = this.#divide(x, this.#side)
       if (step !== END) return step
@@ -89,7 +90,8 @@ export class JoinBatches {
       this.#options.left.input.open(x)
     }
     for (;;) {
-      const step = this.#join === undefined ? END : this.#join.next(x)
+      const step = this.#join === undefined ? END : this.#join.nextBatch(x)
+      taker.batch = this.#join?.batch
       if (step !== END) return step
       this.#endBatch(x)
       if (++this.#batch >= batchCount) return END

@@ -6,9 +6,10 @@
  */
 import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type } from '../../types/type.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
 import { type Condition, Materialize, union } from '../operators/basic.ts'
+import type { Expression } from '../vector/term.ts'
 
 const none: ReadonlySet<number> = new Set()
 
@@ -74,6 +75,7 @@ export abstract class Join extends Operator {
   /** @param left registers that the join reads of the left side, beside those needed; `right` likewise. */
   protected requireSides(needed: ReadonlySet<number>, left: ReadonlySet<number>, right: ReadonlySet<number>): void {
     this.#ofLeft = union(needed, left)
+    this.#leftKept = undefined
     this.left.require(this.#ofLeft)
     this.right.require(union(needed, right))
     const produced = [...this.right.produced()]
@@ -108,13 +110,11 @@ export interface JoinKey {
 }
 
 /** One value of a key. */
-export interface KeyPart {
-  readonly eval: Eval
+export interface KeyPart extends Expression {
   /** Where the value is, if it need not be computed. */
   readonly register: number | undefined
   /** Gives equal keys for equal values of either side. */
   readonly type: Type
-  readonly uses: ReadonlySet<number>
 }
 
 /** What rows with equal keys have in common; undefined where a part is NULL, which equals nothing. */

@@ -10,8 +10,9 @@ import { forUpdate } from '../../../transaction/index.ts'
 import { referencesToRows } from '../constraints/foreign-keys.ts'
 import type { Execution, Operator } from '../execution.ts'
 import { mayHaveLargeValues } from '../large-values.ts'
+import type { BatchedScan } from '../scan/batched-scan.ts'
 import { IndexScan } from '../scan/index-scan.ts'
-import { type BatchedScan, SeqScan } from '../scan/scan.ts'
+import { SeqScan } from '../scan/seq-scan.ts'
 import type { RowWriter } from './row-writer.ts'
 import { StoredKeys } from './stored-keys.ts'
 
@@ -53,12 +54,12 @@ export class DeleteRuns {
 
   #deleteRows({ tx, pace }: Execution): number {
     const scan = this.#scan
-    const { slabs, slab, keyStart, keyEnd, valueStart } = scan.batch
+    const { slabs, slab, keyStart, keyEnd, valueStart } = scan.entries
     const { id } = scan.options.access.current
     let count = 0
     for (let i: number; count < pace && (i = scan.passedRow(count)) >= 0; count++) {
-      const { bytes, view } = slabs[slab[i]]
-      if (view.getUint16(valueStart[i]) !== id) break
+      const { bytes, view, columns } = slabs[slab[i]]
+      if ((columns?.layout ?? view.getUint16(valueStart[i])) !== id) break
       const length = keyEnd[i] - keyStart[i]
       const key = this.#key.length === length ? this.#key : (this.#key = new Uint8Array(length))
       copyBytes(bytes, keyStart[i], keyEnd[i], key, 0)
@@ -73,7 +74,7 @@ export class DeleteRuns {
     const scan = this.#scan
     const entry = this.#entry
     for (let n = 0; n < count; n++) {
-      index.write(scan.batch, scan.passedRow(n), entry)
+      index.write(scan.entries, scan.passedRow(n), entry)
       tx.delete(entry.buffer, entry.length, true)
     }
   }

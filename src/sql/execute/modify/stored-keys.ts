@@ -83,12 +83,14 @@ export class StoredKeys {
   /** Writes the key of an accepted row's entry. Returns the length of the prefix that a unique constraint compares, or 0. */
   write(batch: EntryBatch, i: number, out: ByteWriter): number {
     const columns = this.#columns
-    const row = batch.slabs[batch.slab[i]]
-    const tuple = batch.valueStart[i]
+    const entry = batch.slabs[batch.slab[i]]
+    const rebuilt = entry.columns?.tuple(batch.valueStart[i])
+    const row = rebuilt?.slab ?? entry
+    const tuple = rebuilt?.start ?? batch.valueStart[i]
     const suffix = batch.keyStart[i] + 4
     const keyEnd = batch.keyEnd[i]
     out.reset()
-    out.reserve(4 + columns.length * (2 + batch.valueEnd[i] - tuple) + keyEnd - suffix)
+    out.reserve(4 + columns.length * (2 + (rebuilt?.end ?? batch.valueEnd[i]) - tuple) + keyEnd - suffix)
     const key = out.slab
     key.view.setInt32(0, this.#storage)
     let at = 4
@@ -109,7 +111,7 @@ export class StoredKeys {
     }
     const compared = this.#isChecked && (!hasNull || this.#nullsAreEqual) ? at : 0
     const hasSuffix = !this.#isUnique || compared === 0
-    if (hasSuffix) copyWords(row, suffix, keyEnd, key, at)
+    if (hasSuffix) copyWords(entry, suffix, keyEnd, key, at)
     out.length = hasSuffix ? at + keyEnd - suffix : at
     return compared
   }

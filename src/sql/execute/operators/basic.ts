@@ -6,6 +6,9 @@ import { type Eval, type Execution, type NodeDescription, Operator, patiently } 
 import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
 import { Concatenation } from '../prefetch.ts'
+import { evaluateAll, filter } from '../vector/evaluate.ts'
+import { RowCursor } from '../vector/rows.ts'
+import type { Expression } from '../vector/term.ts'
 import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
 
@@ -59,24 +62,52 @@ export interface Condition {
   readonly uses: ReadonlySet<number>
   readonly suspends: boolean
   readonly text: string
+  /** Its conjuncts, if batches can test all of them. */
+  readonly tests?: readonly Expression[] | undefined
 }
 
 export class Filter extends OneInput {
   readonly condition: Condition
+  /** Counts the rows that batches have dropped. */
+  rejected = 0
   #held = false
+  #needed: ReadonlySet<number> | undefined
+  #rows: RowCursor | undefined
 
   constructor(input: Operator, condition: Condition) {
     super(lookaheadFor(input, [condition.eval]))
     this.condition = condition
   }
   override require(needed: ReadonlySet<number>): void {
+    this.#needed = union(needed, this.#needed ?? needed)
     this.input.require(union(needed, this.condition.uses))
   }
   override open(x: Execution): void {
     this.#held = false
+    this.#rows?.start()
     super.open(x)
   }
+  override close(x: Execution): void {
+    this.#rows?.start()
+    this.batch = undefined
+    super.close(x)
+  }
+  override get hasBatches(): boolean {
+    return this.condition.tests !== undefined && this.input.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    for (const { input } = this; ; ) {
+      const step = input.nextBatch(x)
+      if (step !== ROW) return step
+      this.batch = filter(x, input.batch!, this.condition.tests!)
+      this.rejected += input.batch!.count - this.batch.count
+      if (this.batch.count > 0) return ROW
+    }
+  }
   next(x: Execution): Step {
+    if (this.#rows === undefined && this.hasBatches)
+      this.#rows = new RowCursor([...this.produced()].filter((register) => this.#needed?.has(register) ?? true))
+    if (this.#rows !== undefined) return this.#rows.next(x, this, this.rowGoal)
     const { eval: test, suspends } = this.condition
     for (;;) {
       if (!this.#held) {
@@ -123,10 +154,8 @@ export class OneTimeFilter extends OneInput {
   }
 }
 
-export interface Computation {
-  readonly eval: Eval
+export interface Computation extends Expression {
   readonly register: number
-  readonly uses: ReadonlySet<number>
   readonly suspends: boolean
 }
 
@@ -136,6 +165,7 @@ export class Project extends OneInput {
   readonly #evals: readonly Eval[]
   readonly #registers: readonly number[]
   readonly #suspends: boolean
+  readonly #isVectorized: boolean
   /** The computation that suspended; those before it have been made and do not begin again: they may have had effects. */
   #at = -1
 
@@ -150,6 +180,10 @@ export class Project extends OneInput {
     this.#evals = computations.map((c) => c.eval)
     this.#registers = computations.map((c) => c.register)
     this.#suspends = computations.some((c) => c.suspends)
+    const isIndependent = (c: Computation): boolean => !this.#registers.some((register) => c.uses.has(register))
+    this.#isVectorized =
+      computations.length <= knobs.maxVectorOperations &&
+      computations.every((c) => c.term !== undefined && isIndependent(c))
   }
   override produces(): readonly number[] {
     return [...this.input.produces(), ...this.#registers]
@@ -162,6 +196,21 @@ export class Project extends OneInput {
   override open(x: Execution): void {
     this.#at = -1
     super.open(x)
+  }
+  override close(x: Execution): void {
+    this.batch = undefined
+    super.close(x)
+  }
+  override get hasBatches(): boolean {
+    return this.#isVectorized && this.input.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    const step = this.input.nextBatch(x)
+    if (step !== ROW) return step
+    const batch = this.input.batch!
+    const vectors = evaluateAll(x, batch, this.computations)
+    this.batch = batch.slice(0, vectors[0]?.count ?? batch.count).with(this.#registers, vectors)
+    return ROW
   }
   next(x: Execution): Step {
     if (this.#at < 0) {
@@ -521,6 +570,7 @@ export class Append extends Operator {
   readonly parts: readonly Operator[]
   readonly registers: readonly number[]
   readonly #rows = new Concatenation()
+  #hasBatches: boolean | undefined
 
   constructor(parts: readonly Operator[], registers: readonly number[]) {
     super()
@@ -542,7 +592,14 @@ export class Append extends Operator {
   next(x: Execution): Step {
     return this.#rows.next(x)
   }
+  override get hasBatches(): boolean {
+    return (this.#hasBatches ??= this.parts.every((part) => part.hasBatches))
+  }
+  override nextBatch(x: Execution): Step {
+    return this.#rows.next(x, this)
+  }
   close(x: Execution): void {
+    this.batch = undefined
     this.#rows.close(x)
   }
   describe(): NodeDescription {

@@ -9,7 +9,7 @@ import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
-import { keyPart } from './aggregate.ts'
+import { keyPart } from './distinct.ts'
 import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
 

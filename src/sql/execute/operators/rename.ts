@@ -4,6 +4,8 @@
  */
 import { ROW, type Step } from '../../../base/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { RenamedBatch } from '../vector/batch.ts'
+import { constantVector } from '../vector/vector.ts'
 import { OneInput } from './one-input.ts'
 
 const presence = -100
@@ -45,6 +47,20 @@ export class Rename extends OneInput {
     for (let i = 0; i < this.#from.length; i++) x.r[this.#to[i]] = x.r[this.#from[i]]
     if (this.#presence >= 0) x.r[this.#presence] = true
     return ROW
+  }
+  override get hasBatches(): boolean {
+    return this.input.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    const step = this.input.nextBatch(x)
+    if (step !== ROW) return step
+    const batch = new RenamedBatch(this.input.batch!, this.#from, this.#to)
+    this.batch = this.#presence < 0 ? batch : batch.with([this.#presence], [constantVector(true, batch.count)])
+    return ROW
+  }
+  override close(x: Execution): void {
+    this.batch = undefined
+    super.close(x)
   }
   describe(): NodeDescription {
     return { name: 'Subquery Scan' }

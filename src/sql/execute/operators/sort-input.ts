@@ -1,9 +1,8 @@
-/** Reads a sort's input into one reused row, from batches if the input has them. */
-import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
+/** Reads a sort's input into one reused row. */
+import { ROW, type Step } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
-import type { RowBatch } from '../batch/row-batch.ts'
 import type { Execution, Operator } from '../execution.ts'
-import type { SortLayout } from './sort-buffer.ts'
+import type { Batch } from '../vector/batch.ts'
 
 export class SortInput {
   /** The current row. */
@@ -12,87 +11,50 @@ export class SortInput {
   count = 0
   readonly #input: Operator
   readonly #registers: readonly number[]
-  readonly #layout: SortLayout
+  readonly #keep: (batch: Batch) => Batch
   /** The batch's values, by position in a row. */
-  readonly #vectors: readonly Value[][]
-  /** Undefined until the input has started. */
-  #hasBatches: boolean | undefined
-  #gathered: 'all' | 'first key' | 'none' = 'none'
+  #columns: readonly Value[][] = []
   #next = 0
   #end = 0
 
-  constructor(input: Operator, registers: readonly number[], layout: SortLayout) {
+  /** @param keep drops rows that a limit will never show */
+  constructor(input: Operator, registers: readonly number[], keep: (batch: Batch) => Batch) {
     this.#input = input
     this.#registers = registers
-    this.#layout = layout
+    this.#keep = keep
     this.row = registers.map(() => null)
-    this.#vectors = input.batches === undefined ? [] : registers.map(() => [])
   }
 
   /** Call when the sort opens or closes. */
   reset(): void {
-    this.#hasBatches = this.#input.batches === undefined ? false : undefined
-    this.#gathered = 'none'
     this.count = this.#next = this.#end = 0
     this.row.fill(null)
-    for (const vector of this.#vectors) vector.length = 0
+    if (this.#columns.length > 0) this.#columns = []
   }
 
-  /** @param last rows whose first key sorts after this row's may be skipped */
-  next(x: Execution, last: readonly Value[] | undefined): Step {
-    if (this.#hasBatches === undefined) {
-      const started = this.#input.batches!.start(x)
-      if (started !== ROW && started !== END) return started
-      this.#hasBatches = started === ROW
-    }
-    if (this.#hasBatches) return this.#nextOfBatch(x, last)
-    const step = this.#input.next(x)
-    if (step !== ROW) return step
-    this.count++
-    return this.#fromRegisters(x)
-  }
-
-  #fromRegisters(x: Execution): Step {
+  next(x: Execution): Step {
+    const input = this.#input
     const registers = this.#registers
-    for (let i = 0; i < registers.length; i++) this.row[i] = x.r[registers[i]]
-    return ROW
-  }
-
-  #nextOfBatch(x: Execution, last: readonly Value[] | undefined): Step {
-    const source = this.#input.batches!
-    const { positions, orders } = this.#layout
-    const vectors = this.#vectors
-    for (;;) {
-      if (this.#gathered === 'first key') {
-        const keys = vectors[positions[0]]
-        const bound = last![positions[0]]
-        while (this.#next < this.#end && orders[0](keys[this.#next], bound) > 0) this.#next++
-      }
-      if (this.#next < this.#end) break
-      if (x.spent) return YIELD
-      const step = source.next(x)
+    const { row } = this
+    if (this.#end === 0 && !input.hasBatches) {
+      const step = input.next(x)
       if (step !== ROW) return step
-      this.#gather(source.batch, last !== undefined && orders.length > 0)
-    }
-    if (this.#gathered === 'all') {
-      for (let i = 0; i < vectors.length; i++) this.row[i] = vectors[i][this.#next]
-      this.#next++
+      this.count++
+      for (let k = 0; k < registers.length; k++) row[k] = x.r[registers[k]]
       return ROW
     }
-    if (x.tick()) return YIELD
-    source.batch.load(x, this.#next++)
-    return this.#fromRegisters(x)
-  }
-
-  #gather(batch: RowBatch, isBounded: boolean): void {
-    const registers = this.#registers
-    this.#next = 0
-    this.#end = batch.count
-    this.count += batch.count
-    const gathers =
-      batch.storedBytes() <= knobs.maxGatheredSortBytes && registers.every((register) => batch.has(register))
-    this.#gathered = !gathers ? 'none' : isBounded ? 'first key' : 'all'
-    for (let i = 0; gathers && i < registers.length; i++)
-      if (!isBounded || i === this.#layout.positions[0]) batch.gather(registers[i], this.#vectors[i])
+    while (this.#next === this.#end) {
+      const step = input.nextBatch(x)
+      if (step !== ROW) return step
+      this.count += input.batch!.count
+      const batch = this.#keep(input.batch!)
+      if (batch.count === 0) continue
+      this.#columns = registers.map((register) => batch.column(register).boxed())
+      this.#next = 0
+      this.#end = batch.count
+    }
+    const at = this.#next++
+    for (let k = 0; k < row.length; k++) row[k] = this.#columns[k][at]
+    return ROW
   }
 }

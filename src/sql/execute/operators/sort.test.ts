@@ -6,8 +6,9 @@ import { SimRandom } from '../../../testing/index.ts'
 import { orderedSetCode } from '../../functions/aggregate/aggregates-ordered.ts'
 import { float8Oid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
+import { Aggregation } from '../aggregate/aggregation.ts'
 import { type Execution, Operator } from '../execution.ts'
-import { Aggregation } from './aggregate.ts'
+import { constantExpression, registerExpression } from '../vector/term.ts'
 import { Sort } from './sort.ts'
 
 const embedding = new Float32Array(1536)
@@ -95,12 +96,12 @@ test('a large limit and an ordered aggregate sort in slices', () => {
   const least = {
     code: orderedSetCode['percentile_disc(float8,anyelement)'],
     site: { argTypes: [] },
-    args: [() => 0],
+    args: [constantExpression(0)],
     direct: 1,
     order,
-    orderArgs: [(x: Execution) => x.r[0]],
-    output: 0,
-    uses: [],
+    orderArgs: [registerExpression(0)],
+    output: 2,
+    uses: [0],
   }
   const grouping = { keys: [], calls: [least], sets: [{ keys: [] }], groupingRegisters: [], carried: [] }
   for (const operator of [
@@ -115,6 +116,7 @@ test('a large limit and an ordered aggregate sort in slices', () => {
     const x = {
       r: [],
       spent: true,
+      pace: 1024,
       session: { cachedSettings: {} },
       tick: () => false,
       grow() {},
@@ -126,6 +128,6 @@ test('a large limit and an ordered aggregate sort in slices', () => {
       more = operator.next(x) === YIELD
       assert.ok(compared < 150_000, `${compared} comparisons at one go`)
     }
-    assert.equal(x.r[0], 0)
+    assert.equal(x.r[operator instanceof Sort ? 0 : 2], 0)
   }
 })

@@ -7,6 +7,7 @@ import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer } from '../spill.ts'
+import type { Batch } from '../vector/batch.ts'
 import { limitOf, union } from './basic.ts'
 import { OneInput } from './one-input.ts'
 import { SortBuffer, type SortLayout } from './sort-buffer.ts'
@@ -84,7 +85,7 @@ export class Sort extends OneInput {
     this.#order = rowOrder(keys, positions)
     const abbreviations = abbreviationsOf(keys)
     this.#layout = { width: this.#registers.length, positions, orders: keys.map(cellOrder), abbreviations }
-    this.#source = new SortInput(this.input, this.#registers, this.#layout)
+    this.#source = new SortInput(this.input, this.#registers, (batch) => this.keepCandidates(batch))
     this.input.require(all)
   }
   override open(x: Execution): void {
@@ -119,7 +120,7 @@ export class Sort extends OneInput {
     const source = this.#source!
     while (!this.#filled && !this.#spilling) {
       if (this.#overfull && this.#cut(x) === YIELD) return YIELD
-      const step = source.next(x, this.#last)
+      const step = source.next(x)
       if (step === END) this.#filled = true
       else if (step !== ROW) return step
       else if (this.#last === undefined || this.#order!(source.row, this.#last) < 0) this.#keep(x, source.row)
@@ -127,12 +128,24 @@ export class Sort extends OneInput {
     }
     return this.#finishSorting(x)
   }
-  /** Returns false if no row with this value of the first key can be among the first rows. */
-  mayKeep(value: number): boolean {
-    const last = this.#last?.[this.#firstKeyAt]
-    if (typeof last !== 'number') return true
-    // A NaN keeps everything.
-    return !(this.keys[0].descending ? value < last : value > last)
+  /** Drops the rows whose first key keeps them from being among the first ones. */
+  keepCandidates(batch: Batch): Batch {
+    if (this.#last === undefined || this.#firstKeyAt < 0) return batch
+    const [{ register, descending }] = this.keys
+    const [last, order] = [this.#last[this.#firstKeyAt], this.#layout!.orders[0]]
+    const keys = batch.column(register)
+    const rows = batch.arena.integers()
+    const bound = keys.kind === 'decimal' && last?.scale === keys.scale ? last.coefficient : last
+    let count = 0
+    if (keys.hasNumbers && keys.nulls === undefined && typeof bound === 'number' && !Number.isNaN(bound)) {
+      const { numbers } = keys
+      for (let i = 0; i < batch.count; i++)
+        if (descending ? numbers[i] >= bound : numbers[i] <= bound) rows[count++] = i
+    } else {
+      const values = keys.boxed()
+      for (let i = 0; i < batch.count; i++) if (order(values[i], last) <= 0) rows[count++] = i
+    }
+    return batch.select(rows, count)
   }
   #keep(x: Execution, row: readonly Value[]): void {
     const rows = this.#rows!

@@ -43,6 +43,7 @@ export class Append extends Operator {
   readonly #all: readonly Operator[]
   readonly #rows = new Concatenation()
   #chosen = false
+  #hasBatches: boolean | undefined
   #far: readonly Operator[] | undefined
 
   constructor(options: AppendOptions) {
@@ -62,16 +63,25 @@ export class Append extends Operator {
   open(): void {
     this.#chosen = false
   }
+  override get hasBatches(): boolean {
+    return (this.#hasBatches ??= this.#all.every((scan) => scan.hasBatches))
+  }
+  override nextBatch(x: Execution): Step {
+    return this.#advance(x, this)
+  }
   next(x: Execution): Step {
+    return this.#advance(x, undefined)
+  }
+  #advance(x: Execution, taker: Operator | undefined): Step {
     // A value may have to be waited for: then this is called again.
     if (!this.#chosen) this.#rows.start(x, this.#nearOf(this.#choose(x)))
     this.#chosen = true
-    const step = this.#rows.next(x)
+    const step = this.#rows.next(x, taker)
     if (step !== END || this.#far === undefined) return step
     this.#rows.close(x)
     this.#rows.start(x, this.#far)
     this.#far = undefined
-    return this.#rows.next(x)
+    return this.#rows.next(x, taker)
   }
   #nearOf(chosen: readonly Operator[]): readonly Operator[] {
     const { isNear, scans } = this.options
@@ -88,6 +98,7 @@ export class Append extends Operator {
     return leaves.flatMap((leaf) => scans.get(leaf.oid) ?? [])
   }
   close(x: Execution): void {
+    this.batch = undefined
     this.#rows.close(x)
   }
   describe(): NodeDescription {

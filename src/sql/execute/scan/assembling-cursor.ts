@@ -6,8 +6,14 @@ import { MergedBatch } from '../../../transaction/index.ts'
 import type { LargeValueReader, Waiter } from '../large-values.ts'
 
 export function anyOutOfLine({ count, slabs, slab, valueStart }: EntryBatch): boolean {
-  for (let i = 0; i < count; i++) if (hasOutOfLine(slabs[slab[i]].bytes, valueStart[i])) return true
+  if (slabs.every(({ columns }) => columns !== undefined)) return false
+  for (let i = 0; i < count; i++) if (isIncomplete(slabs[slab[i]], valueStart[i])) return true
   return false
+}
+
+/** Whether a row has out-of-line values. */
+export function isIncomplete({ bytes, columns }: Slab, start: number): boolean {
+  return columns === undefined && hasOutOfLine(bytes, start)
 }
 
 export class AssemblingCursor implements EngineCursor {
@@ -42,9 +48,9 @@ export class AssemblingCursor implements EngineCursor {
     this.#count = source.batch.count
   }
 
-  next(limit?: number): Step {
+  next(limit?: number, acceptsColumns?: boolean): Step {
     if (this.#filling === undefined && this.#at === this.#count) {
-      const step = this.#source.next(limit)
+      const step = this.#source.next(limit, acceptsColumns)
       this.#blocker = this.#source
       if (step !== ROW) return step
       this.#at = 0
@@ -68,7 +74,7 @@ export class AssemblingCursor implements EngineCursor {
     for (let bytes = 0; this.#at < this.#count && bytes < this.#batchBytes; this.#at++) {
       const i = this.#at
       const from = slabs[slab[i]]
-      if (hasOutOfLine(from.bytes, valueStart[i])) {
+      if (isIncomplete(from, valueStart[i])) {
         const wanted = this.#reader.wanted(from.bytes, valueStart[i])
         if (wanted.size > 0 && this.#rejects?.(from, valueStart[i])) continue
         for (const { length } of wanted.values()) bytes += length
@@ -80,7 +86,7 @@ export class AssemblingCursor implements EngineCursor {
     this.batch.reset()
     for (const i of chosen) {
       const from = slabs[slab[i]]
-      if (!hasOutOfLine(from.bytes, valueStart[i])) {
+      if (!isIncomplete(from, valueStart[i])) {
         this.batch.add(from, keyStart[i], keyEnd[i], valueStart[i], valueEnd[i], timestamps[i])
         continue
       }

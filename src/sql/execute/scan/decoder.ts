@@ -5,8 +5,10 @@
  */
 import { TextCache } from '../../../base/index.ts'
 import type { RowLayout } from '../../../encoding/index.ts'
-import { readInt64 } from '../../../encoding/index.ts'
-import type { Value } from '../../types/type.ts'
+import { readFixed, readInt64 } from '../../../encoding/index.ts'
+import type { NumberColumn, Slab, StringColumn } from '../../../storage/index.ts'
+import { Numeric } from '../../types/number/numeric.ts'
+import type { Type, Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 
 type Decode = (r: Value[], bytes: Uint8Array, view: DataView, start: number) => void
@@ -41,6 +43,18 @@ export class RowDecoder {
     )
   }
 
+  /** @param at the start of a tuple, or a row of the slab's column block */
+  read(r: Value[], { bytes, view, columns }: Slab, at: number): void {
+    if (columns === undefined) return this.decode(r, bytes, view, at)
+    const { access, registers } = this
+    const positions = access.positionsOf[access.layout(columns.layout).id]
+    for (let i = 0; i < registers.length; i++) {
+      const n = this.columns[i] - 1
+      r[registers[i]] =
+        positions[n] < 0 ? access.missing[n] : valueInColumn(columns.column(positions[n]), at, access.types[n])
+    }
+  }
+
   decode(r: Value[], bytes: Uint8Array, view: DataView, start: number): void {
     if (((bytes[start] << 8) | bytes[start + 1]) === this.#currentId) {
       this.#current(r, bytes, view, start)
@@ -49,6 +63,26 @@ export class RowDecoder {
     for (let i = 0; i < this.columns.length; i++)
       r[this.registers[i]] = this.access.read(this.columns[i], bytes, view, start)
   }
+}
+
+export function valueInColumn(column: NumberColumn | StringColumn, row: number, type: Type): Value {
+  const kind = type.storage
+  if (column.nulls !== undefined && column.nulls[row] !== 0) return null
+  if (column.isNumbers) {
+    const { values, base, scale } = column
+    // Adding 0 would lose a negative zero.
+    const number = values === undefined ? base : base === 0 ? values[row] : base + values[row]
+    if (kind === 'bytes') return new Numeric(number, scale)
+    if (kind === 'bool') return number !== 0
+    const value = scale === 0 ? number : number / 10 ** scale
+    return kind === 'f32' ? Math.fround(value) : value
+  }
+  const { codes, offset, bounds, slab } = column
+  const string = codes === undefined ? row : codes[row]
+  const start = offset + bounds[string]
+  return kind === 'bytes'
+    ? type.decode(slab.bytes, start, offset + bounds[string + 1])
+    : readFixed(kind, slab.view, start)
 }
 
 const made = new TextCache<(codecs: readonly unknown[], int64: typeof readInt64) => Decode>(2000, 1_000_000)

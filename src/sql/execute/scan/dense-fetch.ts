@@ -60,7 +60,7 @@ export class DenseFetch {
         if (order >= 0) return order === 0 ? ROW : END
       }
       if (this.#credit <= 0) return END
-      const step = cursor.next(Math.min(this.#credit, entries.count - i))
+      const step = cursor.next(Math.min(this.#credit, entries.count - i), true)
       if (step === WAIT) {
         x.blocker = cursor
         return WAIT

@@ -4,7 +4,7 @@
  */
 
 import { compareBytes, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { ByteWriter, copyOf, hasOutOfLine } from '../../../encoding/index.ts'
+import { ByteWriter, hasOutOfLine } from '../../../encoding/index.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
 import { rowsEnd } from '../../../transaction/index.ts'
 import { rowKey } from '../../bind/scope.ts'
@@ -12,13 +12,14 @@ import type { Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import type { IndexAccess, KeyCodec } from '../tables.ts'
-import { AssemblingCursor, anyOutOfLine } from './assembling-cursor.ts'
+import { AssemblingCursor, anyOutOfLine, isIncomplete } from './assembling-cursor.ts'
+import { BatchedScan } from './batched-scan.ts'
 import { DenseFetch } from './dense-fetch.ts'
 import { EntryReader } from './entry-reader.ts'
 import { rowKeyOf } from './key-scan.ts'
 import { MergingCursor } from './merging-cursor.ts'
 import { RowWindow } from './row-window.ts'
-import { BatchedScan, type ScanOptions } from './scan.ts'
+import type { ScanOptions } from './scan.ts'
 
 /** Bounds of an index scan. Values are computed when it opens, from parameters and outer rows. */
 export interface IndexRange {
@@ -82,7 +83,7 @@ export class IndexScan extends BatchedScan {
   /** For the unique case: the key of the next look-up, once the one before is done. */
   #pending: Uint8Array | undefined
   /** Set when entries hold all that is asked for; null when they do not. */
-  #entries: EntryReader | null | undefined
+  #entryReader: EntryReader | null | undefined
 
   constructor(options: IndexScanOptions) {
     super(options)
@@ -91,18 +92,18 @@ export class IndexScan extends BatchedScan {
 
   /** Known once the plan is made: which columns are read is known then. */
   get #reader(): EntryReader | null {
-    if (this.#entries === undefined) {
+    if (this.#entryReader === undefined) {
       const { access, index, registers, unique } = this.options
       const readsRow =
         [...registers.keys()].some((column) => column < 0 && column !== rowKey) ||
         (registers.has(rowKey) && (unique || this.lateColumns === undefined))
-      this.#entries =
+      this.#entryReader =
         !knobs.indexOnlyScans || index === undefined || (unique && index.info.include.length === 0) || readsRow
           ? null
           : (EntryReader.make(access, index, registers) ?? null)
-      if (this.#entries !== null) probe('indexOnlyScans')
+      if (this.#entryReader !== null) probe('indexOnlyScans')
     }
-    return this.#entries
+    return this.#entryReader
   }
 
   open(x: Execution): void {
@@ -159,6 +160,7 @@ export class IndexScan extends BatchedScan {
 
   close(): void {
     this.#window = undefined
+    this.endBatches()
     this.#closeCursor()
     this.#closeDense()
   }
@@ -215,7 +217,7 @@ export class IndexScan extends BatchedScan {
       for (let i = from; i < count; i++, left--)
         x.tx.want(this.#rowKeyOf(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]))
     }
-    want(this.batch, this.at + 1)
+    want(this.entries, this.at + 1)
     for (const span of this.#nextSpans()) {
       if (left <= 0 || this.#wantSpan(x, span)) break
       const cursor = x.tx.cursor(span, { reverse: this.options.reverse })
@@ -268,7 +270,7 @@ export class IndexScan extends BatchedScan {
         const step = this.fill(x)
         if (step === END) break
         if (step !== ROW) return step
-        window.add(this.batch, 0)
+        window.add(this.entries, 0)
         this.count = 0
       }
       if (window.count === 0) return END
@@ -314,7 +316,7 @@ export class IndexScan extends BatchedScan {
 
   #nextEntry(x: Execution): Step {
     for (;;) {
-      const isBatchDone = this.at >= this.count && this.count > 0 && this.count === this.batch.count
+      const isBatchDone = this.at >= this.count && this.count > 0 && this.count === this.entries.count
       if (isBatchDone && this.options.index !== undefined && this.#window === undefined) this.#considerWindow(x)
       if (this.#window !== undefined) return this.#nextInWindow(x, this.#window)
       if (this.at >= this.count) {
@@ -325,7 +327,7 @@ export class IndexScan extends BatchedScan {
         this.loadToTest(x, this.at++)
         return ROW
       }
-      const { batch } = this
+      const batch = this.entries
       const i = this.at
       const { bytes } = batch.slabs[batch.slab[i]]
       if (this.#reader?.read(x.r, bytes, batch.keyStart[i], bytes, batch.valueStart[i])) {
@@ -346,14 +348,14 @@ export class IndexScan extends BatchedScan {
 
   /** Returns END if the row has to be fetched by its key. */
   #fetchDense(x: Execution, i: number): Step {
-    const dense = (this.#dense ??= DenseFetch.open(x, this.options.access.descriptor.storage, this.batch) ?? null)
-    const step = dense?.find(x, this.batch, i) ?? END
+    const dense = (this.#dense ??= DenseFetch.open(x, this.options.access.descriptor.storage, this.entries) ?? null)
+    const step = dense?.find(x, this.entries, i) ?? END
     if (step !== ROW) return step
     const {
       at,
       cursor: { batch },
     } = dense!
-    if (hasOutOfLine(batch.slabs[batch.slab[at]].bytes, batch.valueStart[at])) return END
+    if (isIncomplete(batch.slabs[batch.slab[at]], batch.valueStart[at])) return END
     this.load(x, at, this.decoder!, batch)
     dense!.at++
     this.at++
@@ -375,7 +377,7 @@ export class IndexScan extends BatchedScan {
       }
       if (x.spent) return YIELD
       // Few rows are asked for at first: most index scans are short.
-      const step = this.#cursor.next(this.#limit, acceptsColumns)
+      const step = this.#cursor.next(this.#limit, acceptsColumns && this.options.index === undefined)
       if (step === WAIT) {
         x.blocker = this.#cursor
         return WAIT
@@ -385,10 +387,10 @@ export class IndexScan extends BatchedScan {
         this.#cursor = this.assembling(x, this.#cursor)
         continue
       }
-      this.batch = this.#cursor.batch
+      this.entries = this.#cursor.batch
       this.#limit = Math.min(knobs.maxIndexScanEntries, this.#limit * 4)
       this.at = 0
-      this.count = step === ROW ? this.batch.count : 0
+      this.count = step === ROW ? this.entries.count : 0
       if (this.count > 0) return ROW
       if (step === END) this.#closeCursor()
     }
@@ -403,20 +405,6 @@ export class IndexScan extends BatchedScan {
       prefixLength: span.prefixLength!,
     }))
     return new MergingCursor(ranges, reverse)
-  }
-
-  load(x: Execution, i: number, decoder = this.decoder!, batch = this.batch): void {
-    const slab = batch.slabs[batch.slab[i]]
-    decoder.decode(x.r, slab.bytes, slab.view, batch.valueStart[i])
-    if (this.wantsPseudo)
-      this.pseudo(
-        x,
-        () => copyOf(slab.bytes, batch.keyStart[i], batch.keyEnd[i]),
-        batch.timestamps[i],
-        slab,
-        batch.valueStart[i],
-        batch.valueEnd[i],
-      )
   }
 
   #wait(x: Execution): Step {
@@ -515,7 +503,7 @@ export class IndexScan extends BatchedScan {
     const name = index?.descriptor.name ?? access.primary?.descriptor.name ?? access.descriptor.name
     const details: [string, string][] = range.text === undefined ? [] : [['Index Cond', range.text]]
     details.push(...this.details())
-    const type = this.scanName(this.#reader === null ? 'Index Scan' : 'Index Only Scan')
+    const type = this.#reader === null ? 'Index Scan' : 'Index Only Scan'
     return {
       name: `${type}${reverse ? ' Backward' : ''}`,
       index: name,

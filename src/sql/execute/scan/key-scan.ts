@@ -96,7 +96,7 @@ export class RangeKeyScan extends KeyScan {
       this.#at = 0
       const scan = this.#scans[this.#scan]
       const step = scan.fill(x)
-      if (step === ROW) this.#batch = scan.batch
+      if (step === ROW) this.#batch = scan.entries
       else if (step === END) this.#scan++
       else return step
     }

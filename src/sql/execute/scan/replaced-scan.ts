@@ -8,7 +8,7 @@ import type { Value } from '../../types/type.ts'
 import { awaited, awaitedStep } from '../awaited.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import type { Writing } from '../modify/row-writer.ts'
-import type { SeqScan } from './scan.ts'
+import type { SeqScan } from './seq-scan.ts'
 
 export function concurrentRebuild(name: string): DbError {
   return new DbError('serialization_failure', `could not serialize access due to concurrent rebuilding of "${name}"`, {

@@ -2,30 +2,28 @@
  * Aggregates whose states are a few doubles, so that those of all groups lie in one typed array:
  *
  *   sum, avg of integers   [ sum │ count ]      what a double cannot hold is carried to a bigint beside the array
- *   sum, avg of decimals   [ sum │ count │ scale ]   as integers; what the row tier takes is summed beside the array
  *   sum of floats          [ sum │ count ]
  *   avg of floats          [ count │ sum │ squares ]
  *   min, max of floats     [ value │ seen ]
  *   count                  [ count ]
  *   min, max               [ value ]            NaN: none yet; bigints beside the array
  *
- * Each has two forms that must agree: source text for code that is made for a query, and a method for any value.
+ * Each has two forms that must agree: source text for a loop over doubles, and a method for any value.
  * Aggregates that are not here keep an object a group, as everywhere else.
  *
  * Not here: the results, which are made from the states of the plain aggregates (aggregates.ts).
  */
-import { add, big, isFiniteNumeric, Numeric, numericOf } from '../../types/number/numeric.ts'
 import type { Value } from '../../types/type.ts'
-import type { FunctionRow } from '../function.ts'
 import { overflow } from '../number/float.ts'
-import { aggregateKey } from './aggregates.ts'
 
 /** What does not fit doubles, by position in the array. */
 export type Wide = Map<number, bigint>
 
 export interface Accumulator {
-  /** What the doubles of a new group are. */
+  /** The doubles of a new group, which are all alike. */
   readonly initial: readonly number[]
+  /** Set if the first double is the result. A value is NULL if the second is 0, or if it is NaN and there is no second. */
+  readonly result?: 'count' | 'value'
   /**
    * Source that takes a value (a finite double that is exact, or ±Infinity of a date or float) into `acc` at `at`; `value`
    * and `at` are pure expressions. It may use `carry`, `addSquare` and `overflowed` below, and `wide`.
@@ -52,6 +50,7 @@ export function overflowed(sum: number, value: number): void {
 
 const count: Accumulator = {
   initial: [0],
+  result: 'count',
   source: (at) => `acc[${at}] += 1`,
   take(acc, at) {
     acc[at]++
@@ -61,8 +60,9 @@ const count: Accumulator = {
   },
 }
 
-function integerSum(save: Accumulator['save']): Accumulator {
+function integerSum(result: Accumulator['result'], save: Accumulator['save']): Accumulator {
   return {
+    result,
     initial: [0, 0],
     source: (at, value) =>
       `const sum = acc[${at}] + ${value}
@@ -80,50 +80,24 @@ function integerSum(save: Accumulator['save']): Accumulator {
 }
 
 /** sum of int2 and int4: one of 2^32 rows is still an int8. */
-const smallSum = integerSum((acc, at, wide, state) => {
+const smallSum = integerSum('value', (acc, at, wide, state) => {
   const carried = wide.get(at)
   state.count = acc[at + 1]
   const sum = carried === undefined ? acc[at] : carried + BigInt(acc[at])
   state.sum = typeof sum === 'bigint' && Number.isSafeInteger(Number(sum)) ? Number(sum) : sum
 })
 
-const exactSum = integerSum((acc, at, wide, state) => {
+export const exactSum = integerSum(undefined, (acc, at, wide, state) => {
   state.count = acc[at + 1]
   state.sum = acc[at]
   state.carried = wide.get(at) ?? 0n
 })
 
-/**
- * Generated code adds coefficients at `scale`. `take` keeps a second sum, of any numerics: the third double is its scale,
- * or the sum itself if that is not finite.
- */
-export function decimalSum(scale: number): Accumulator {
-  const rest = (acc: Float64Array, at: number, wide: Wide): Numeric =>
-    Number.isFinite(acc[at + 2]) ? numericOf(wide.get(at + 2) ?? 0, acc[at + 2]) : new Numeric(acc[at + 2], 0)
-  return {
-    initial: [0, 0, 0],
-    source: exactSum.source,
-    take(acc, at, wide, value: Numeric) {
-      const sum = add(rest(acc, at, wide), value)
-      if (isFiniteNumeric(sum)) wide.set(at + 2, big(sum))
-      acc[at + 2] = isFiniteNumeric(sum) ? sum.scale : Number(sum.coefficient)
-      acc[at + 1]++
-    },
-    save(acc, at, wide, state) {
-      const carried = wide.get(at)
-      state.count = acc[at + 1]
-      state.sum = add(
-        numericOf(carried === undefined ? acc[at] : carried + BigInt(acc[at]), scale),
-        rest(acc, at, wide),
-      )
-    },
-  }
-}
-
 function floatSum(single: boolean): Accumulator {
   const rounded = (sum: string) => (single ? `Math.fround(${sum})` : sum)
   return {
     initial: [0, 0],
+    result: 'value',
     source: (at, value) =>
       `const sum = acc[${at} + 1] === 0 ? ${value} : ${rounded(`acc[${at}] + ${value}`)}
        if (sum - sum !== 0) overflowed(acc[${at}], ${value})
@@ -148,6 +122,7 @@ function extreme(largest: boolean): Accumulator {
   const beats = (a: number | bigint, b: number | bigint) => (largest ? a > b : a < b)
   return {
     initial: [Number.NaN],
+    result: 'value',
     source: (at, value) => `if (!(${value} ${largest ? '<=' : '>='} acc[${at}])) acc[${at}] = ${value}`,
     take(acc, at, wide, value: number | bigint) {
       if (typeof value === 'number') {
@@ -238,9 +213,8 @@ const largest = extreme(true)
 const smallest = extreme(false)
 
 /** Undefined for aggregates that need more than doubles. */
-export function accumulatorOf(row: FunctionRow): Accumulator | undefined {
-  if (row.name === 'count') return count
-  const key = aggregateKey(row)
+export function accumulatorOf(key: string): Accumulator | undefined {
+  if (key.startsWith('count(')) return count
   const known = byKey[key]
   if (known !== undefined) return known
   const [, name, argument] = /^(min|max)\((\w+)\)$/.exec(key) ?? []

@@ -51,8 +51,6 @@ formulas.set('time_bucket', {
   code: (width, time) => `Math.floor((${time} - ${bucketOrigin}) / ${width}) * ${width} + ${bucketOrigin}`,
   // Within 2^52 of the origin, the quotient is not rounded up to the next integer.
   unusable: (_t, width, time) => `!(Math.abs(${time}) + ${width} < ${2 ** 52 - bucketOrigin})`,
-  // The width is the same for all rows.
-  stillHolds: (t, width, time) => `${time} >= ${t} && ${time} < ${t} + ${width}`,
 })
 
 function monthNumber(value: Micros): number {

@@ -1,6 +1,6 @@
 /**
  * The arithmetic, comparisons and casts of values that fit a double, as JavaScript source, by their names in pg_proc.
- * Batch kernels inline a formula, and leave a row whose result is unusable to the row tier. The row tier's function is
+ * A loop over vectors inlines a formula, and gives up at an unusable result. The function for one row is
  * generated from the same formula, and calls a slow path in that case:
  *
  *   int4pl: (a, b) => { t = a + b; if (t > 2147483647 || t < -2147483648) return slow(a, b, t); return t }
@@ -19,8 +19,6 @@ export interface Formula {
   readonly code: (a: string, b: string) => string
   /** Tests whether the result may be inexact or an error. False positives are harmless. */
   readonly unusable?: (result: string, a: string, b: string) => string
-  /** Tests whether an earlier row's result is this row's too. `unusable` must then not read the result. */
-  readonly stillHolds?: (result: string, a: string, b: string) => string
   /** Tests whether `code` takes an argument. Only the row tier needs it, since a batch holds no bigint or NaN. */
   readonly accepts?: (argument: string) => string
   /** Returns the exact result, or throws. `result` is the unusable one. */
@@ -72,7 +70,11 @@ for (const [prefixes, casts, min, max, narrow] of [
       quotient,
     )
   }
-  define(`${type}mod`, (a, b) => `${a} % ${b} + 0`, remainder)
+  // The remainder of doubles is a slow library call.
+  const small = (a: string, b: string): string => `(${a} | 0) % (${b} | 0) | 0`
+  const large = (a: string, b: string): string =>
+    `((${a} | 0) === ${a} && (${b} | 0) === ${b} ? ${small(a, b)} : ${a} % ${b} + 0)`
+  define(`${type}mod`, type === 'int8' ? large : small, remainder)
   define(`${type}um`, (a) => `0 - ${a}`, negation)
   define(`${type}abs`, (a) => `Math.abs(${a})`, magnitude)
   define(`${type}up`, same)

@@ -11,7 +11,6 @@ import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-sc
 import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
-import { batchFilter } from '../../plan/clauses/batch-plan.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
 import { listLength, selectivity } from '../../plan/cost/estimate.ts'
 import { combinedSelectivity } from '../../plan/cost/multicolumn-estimate.ts'
@@ -131,7 +130,6 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   const narrowing = conditions.filter((c) => conjuncts(predicate).some((p) => implied(rel, p, [c])))
   const served = [...new Set([...tests.map(conditionOf), ...narrowing])]
   const selected = unique ? lookups : Math.max(1, total * combinedSelectivity(served))
-  const { batchRows } = rel.scope.builder
   // A range between parameters may be far longer than its estimate.
   const mayRead = Math.max(
     selected,
@@ -176,12 +174,10 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
         rest,
         (own) =>
           new IndexScan({
-            ...scanOptions(rel, access, own),
+            ...scanOptions(rel, access, own, way === undefined && !unique ? mayRead : -1),
             index: way,
             unique,
             merges: merges && ordered !== undefined,
-            // A key range of the table itself brings rows in batches.
-            batch: way === undefined && !unique && mayRead >= batchRows ? batchFilter(rel, access, own) : undefined,
             reverse: ordered === 'reverse',
             range: makeRange(search),
           }),

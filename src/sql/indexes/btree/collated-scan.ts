@@ -81,14 +81,14 @@ export class CollatedScan extends KeyScan {
         this.#ended = step === END
         if (step !== ROW) return step
         this.#at = 0
-        this.#count = this.#scan.batch.count
+        this.#count = this.#scan.entries.count
       }
       this.#ahead = this.#entry(this.#at++)
     }
   }
 
   #entry(i: number): Entry {
-    const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = this.#scan.batch
+    const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = this.#scan.entries
     const { bytes } = slabs[slab[i]]
     const segments: (string | null)[] = []
     let from = keyStart[i]

@@ -6,7 +6,7 @@
 import type { Operator } from '../../execute/execution.ts'
 import { Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
-import { SeqScan } from '../../execute/scan/scan.ts'
+import { SeqScan } from '../../execute/scan/seq-scan.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import { operatorClasses } from '../../functions/catalog-rows.ts'
 import { familiesOf } from '../../functions/registry.ts'

@@ -6,12 +6,14 @@ import { DbError } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
 import { walkExpr } from '../../bind/expression-walk.ts'
 import { exprKey, raise } from '../../bind/scope.ts'
-import { JoinAggregation, ScanAggregation } from '../../execute/batch/batch-aggregate.ts'
-import type { Eval, Operator } from '../../execute/execution.ts'
-import { type AggregateCall, Aggregation, type GroupingSet, type GroupKey } from '../../execute/operators/aggregate.ts'
+import { Aggregation } from '../../execute/aggregate/aggregation.ts'
+import type { AggregateCall, GroupingSet, GroupKey } from '../../execute/aggregate/calls.ts'
+import type { Operator } from '../../execute/execution.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
-import { BatchedScan, SeqScan } from '../../execute/scan/scan.ts'
+import { SeqScan } from '../../execute/scan/seq-scan.ts'
+import { type Expression, registerExpression } from '../../execute/vector/term.ts'
+import { aggregateKey } from '../../functions/aggregate/aggregates.ts'
 import { aggregateCodeOf, aggregateRow } from '../../functions/registry.ts'
 import type { Aggregate, Expr, Grouping, Query, SortItem } from '../../query.ts'
 import { int4Oid, textOid } from '../../types/oids.ts'
@@ -27,7 +29,6 @@ import { registerTypes, sortKeys } from '../plan-query.ts'
 import { requireBuiltinExecute } from '../query-privileges.ts'
 import { RemoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
-import { aggregateProgram } from './batch-plan.ts'
 import { sortsGroups } from './distinct.ts'
 import { groupingKey } from './gapfill-plan.ts'
 
@@ -44,10 +45,9 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   const keys = query.groupBy.map((e): GroupKey => {
     const c = computeBelow(scope, groupingKey(e), waiting)
     return {
-      input: c.eval,
+      input: c,
       output: scope.builder.allocate(typeOf(scope, e.type)),
       type: equalityType(scope, e),
-      uses: c.uses,
       text: exprText(scope, e),
     }
   })
@@ -78,8 +78,6 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
     remote instanceof RemoteWork &&
     remote.gather(scope, { keys: query.groupBy.map(groupingKey), calls: found.aggregates })
   scope.substitutions = new Map()
-  const program =
-    simple && groupings.length === 0 ? aggregateProgram(scope, input, keys, found.aggregates, calls) : undefined
   query.groupBy.forEach((e, i) => {
     scope.substitute(e, keys[i].output)
   })
@@ -90,7 +88,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   groupings.forEach((g, i) => {
     scope.substitute(g, groupingRegisters[i])
   })
-  const rowTier = new Aggregation(input, {
+  const operator = new Aggregation(input, {
     keys,
     calls: grouped,
     sets,
@@ -100,9 +98,8 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
     sorted: sorting || inOrder,
     gathering: gathers ? gathering : undefined,
     typeOfRegister: (r) => scope.builder.typeOfRegister(r),
+    hasEffects: scope.builder.isOrderVisible,
   })
-  const Batched = input instanceof BatchedScan ? ScanAggregation : JoinAggregation
-  const operator = program === undefined ? rowTier : new Batched(rowTier, program)
   operator.estimate = groupedInto(() => sets.map((set) => groupCount(scope, set.keys)))
   return operator
 }
@@ -117,10 +114,17 @@ function stagedCall(scope: PlanScope, a: Aggregate, waiting: Computation[]): Agg
   const { code } = call
   if (state === undefined) {
     const finish = (s: unknown): string => JSON.stringify([code.partial!.save(s, plain)])
-    return { ...call, code: { ...code, finish }, output: builder.allocate(typeOf(scope, textOid)) }
+    return { ...call, code: { ...code, finish }, isPartial: true, output: builder.allocate(typeOf(scope, textOid)) }
   }
   const step = (s: unknown, text: string): unknown => code.partial!.merge(s, JSON.parse(text)[0], plain)
-  return { ...call, code: { ...code, step }, args: [(x) => x.r[state]], filter: undefined, uses: new Set([state]) }
+  return {
+    ...call,
+    code: { ...code, step },
+    signature: undefined,
+    args: [registerExpression(state)],
+    filter: undefined,
+    uses: new Set([state]),
+  }
 }
 
 /** Direct arguments read the keys as the group has them: NULL where its set leaves them out. */
@@ -128,7 +132,7 @@ function withDirectArguments(scope: PlanScope, a: Aggregate, call: AggregateCall
   if (a.direct === undefined) return call
   const args = a.args.map((e, i) => {
     const c = compile(scope, e)
-    return c.suspends ? call.args[i] : c.eval
+    return c.suspends ? call.args[i] : c
   })
   return { ...call, args }
 }
@@ -173,7 +177,7 @@ function sortedByKeys(scope: PlanScope, input: Operator, order: readonly SortIte
 function setKey(scope: PlanScope): GroupKey {
   const type = typeOf(scope, int4Oid)
   const output = scope.builder.allocate(type)
-  return { input: (x) => x.r[output], output, type, uses: new Set(), text: '' }
+  return { input: registerExpression(output), output, type, text: '' }
 }
 
 /** About how many groups there are, by all keys or those with the numbers given. */
@@ -231,12 +235,12 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
   if (code === undefined) throw new DbError('feature_not_supported', `aggregate function ${row.name} is not supported`)
   const uses = new Set<number>()
   const computed = new Map<Expr, Compiled>()
-  const evaluate = (e: Expr, filter?: Eval): Eval => {
+  const evaluate = (e: Expr, filter?: Expression): Expression => {
     // DISTINCT reads an argument as the value and as the sort key.
-    const c = computed.get(e) ?? computeBelow(scope, e, waiting, filter, a.distinct)
+    const c = computed.get(e) ?? computeBelow(scope, e, waiting, filter?.eval)
     computed.set(e, c)
     for (const u of c.uses) uses.add(u)
-    return c.eval
+    return c
   }
   const filter = a.filter === undefined ? undefined : evaluate(a.filter)
   // DISTINCT sorts, as users have come to expect of lists.
@@ -253,6 +257,7 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
     a.direct === undefined ? a.args.map((e) => e.type) : [...a.args, ...a.orderBy.map((o) => o.expr)].map((e) => e.type)
   return {
     code,
+    signature: user === undefined ? aggregateKey(row) : undefined,
     site: { argTypes, resultType: a.type, typmod: a.typmod, orderedType: minMaxType(scope, a) },
     args: a.args.map((e) => evaluate(e, filter)),
     filter,

@@ -8,7 +8,7 @@
 import { knobs } from '../../../base/index.ts'
 import { exprKey, sameExpr } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
-import { type DistinctColumn, HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
+import { type DistinctColumn, HashDistinct, Unique } from '../../execute/operators/distinct.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import type { Query } from '../../query.ts'
 import { columnOf, distinctCount } from '../cost/estimate.ts'
@@ -17,7 +17,8 @@ import type { PlanBuilder, PlanScope } from '../scope.ts'
 /** @param columns all that rows are told apart by; without any, all rows are equal. */
 export function distinctRows(builder: PlanBuilder, input: Operator, columns: readonly DistinctColumn[]): Operator {
   const typeOfRegister = (register: number) => builder.typeOfRegister(register)
-  if (!sortsGroups(builder) || columns.length === 0) return new HashDistinct(input, columns, typeOfRegister)
+  if (!sortsGroups(builder) || columns.length === 0)
+    return new HashDistinct(input, columns, typeOfRegister, builder.isOrderVisible)
   const keys = columns.map((c) => ({ ...c, descending: false, nullsFirst: false }))
   return new Unique(new Sort(input, keys, typeOfRegister), columns)
 }

@@ -1,12 +1,13 @@
 /** UNION, INTERSECT, EXCEPT and recursion. */
 
-import type { Execution, Operator } from '../../execute/execution.ts'
-import { Aggregation } from '../../execute/operators/aggregate.ts'
+import { Aggregation } from '../../execute/aggregate/aggregation.ts'
+import type { Operator } from '../../execute/execution.ts'
 import { Append, type Computation, Project } from '../../execute/operators/basic.ts'
 import { RecursiveUnion, WorkTable, WorkTableScan } from '../../execute/operators/cte.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SetOperationScan } from '../../execute/scan/sources.ts'
 import { WalkingUnion, type WalkOptions } from '../../execute/scan/walk.ts'
+import { constantExpression, registerExpression } from '../../execute/vector/term.ts'
 import { aggregateCode } from '../../functions/aggregate/aggregates.ts'
 import type { CommonTable, SetOperation, Target, Walk } from '../../query.ts'
 import { int4Oid, int8Oid } from '../../types/oids.ts'
@@ -96,29 +97,36 @@ function planCounted(
   const { builder } = scope
   const types = comparedTypes(scope, node)
   const rows = types.map((t) => builder.allocate(t))
-  const side = builder.allocate(typeOf(scope, int4Oid))
+  const sides = [0, 1].map(() => builder.allocate(typeOf(scope, int4Oid)))
   const marked = (parts: readonly Planned[], mark: number) =>
-    parts.map((p) => new Project(copied(p, rows), [{ eval: () => mark, register: side, uses: none, suspends: false }]))
-  const input = new Append([...marked(left, 0), ...marked(right, 1)], [...rows, side])
+    parts.map(
+      (p) =>
+        new Project(
+          copied(p, rows),
+          sides.map((register, i) => ({ ...constantExpression(i === mark ? 1 : null), register, suspends: false })),
+        ),
+    )
+  const input = new Append([...marked(left, 0), ...marked(right, 1)], [...rows, ...sides])
   const keys = types.map((type, i) => ({
-    input: (x: Execution) => x.r[rows[i]],
+    input: registerExpression(rows[i]),
     output: builder.allocate(type),
     type,
-    uses: new Set([rows[i]]),
     text: node.columns[i].name,
   }))
   const counts = [0, 1].map((i) => ({
     code: aggregateCode.count,
     site: { argTypes: [], resultType: int8Oid, typmod: -1 },
-    args: [],
-    filter: (x: Execution) => x.r[side] === i,
+    signature: 'count("any")',
+    // Only the rows of its own side have a value.
+    args: [registerExpression(sides[i])],
+    filter: undefined,
     distinct: false,
     argTypes: [],
     order: [],
     orderArgs: [],
     direct: undefined,
     output: builder.allocate(),
-    uses: new Set([side]),
+    uses: new Set([sides[i]]),
     strict: true,
     hypothetical: false,
     presorted: false,
@@ -133,6 +141,7 @@ function planCounted(
     carried: [],
     sorted: false,
     gathering: undefined,
+    hasEffects: builder.isOrderVisible,
     typeOfRegister: (r) => builder.typeOfRegister(r),
   })
   const operator = new SetOperationScan(
@@ -146,8 +155,6 @@ function planCounted(
   operator.estimate = groupedInto(() => [most])
   return { operator, outputs: keys.map((k) => k.output), rows: most }
 }
-
-const none: ReadonlySet<number> = new Set()
 
 /** The operands of a chain of UNION or INTERSECT, from left to right. */
 function operands(top: SetOperation): Leaf[] {
@@ -173,12 +180,7 @@ function exceptions(top: SetOperation): Leaf[] {
 
 function copied(planned: Planned, outputs: readonly number[]): Operator {
   const computations = planned.outputs.map(
-    (from, i): Computation => ({
-      eval: (x) => x.r[from],
-      register: outputs[i],
-      uses: new Set([from]),
-      suspends: false,
-    }),
+    (from, i): Computation => ({ ...registerExpression(from), register: outputs[i], suspends: false }),
   )
   return new Project(planned.operator, computations)
 }

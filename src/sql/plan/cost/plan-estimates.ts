@@ -7,13 +7,12 @@
  * Not here: how many rows a condition keeps (estimate.ts).
  */
 
-import { ScanAggregation } from '../../execute/batch/batch-aggregate.ts'
 import { Gather } from '../../execute/distributed/gather.ts'
 import type { Estimate, Estimator, Operator } from '../../execute/execution.ts'
 import { Modify } from '../../execute/modify/modify.ts'
-import { HashDistinct, Unique } from '../../execute/operators/aggregate.ts'
 import { Append, Filter, Limit, LimitWithTies, NoRows } from '../../execute/operators/basic.ts'
 import { RecursiveUnion } from '../../execute/operators/cte.ts'
+import { HashDistinct, Unique } from '../../execute/operators/distinct.ts'
 import { Ranking } from '../../execute/operators/ranking.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { WindowOperator } from '../../execute/operators/window.ts'
@@ -22,11 +21,9 @@ import { compileAll, rowCost, sortCost } from '../paths/access-path.ts'
 import type { PlanBuilder } from '../scope.ts'
 import { selectivity } from './estimate.ts'
 
-/** @param below what is expected of the operator's inputs. */
-export function estimateOf(operator: Operator, below: readonly Estimate[]): Estimate {
+/** @param inputs what is expected of the operator's inputs. */
+export function estimateOf(operator: Operator, inputs: readonly Estimate[]): Estimate {
   const { estimate } = operator
-  // It reads the table itself.
-  const inputs = operator instanceof ScanAggregation ? [estimateOf(operator.scan, [])] : below
   const own = typeof estimate === 'object' ? estimate : (estimate ?? estimatorOf(operator))(...inputs)
   if (operator instanceof Limit || operator instanceof LimitWithTies || operator instanceof Gather) return own
   // Sub-queries are planned after the joins that they take part in, and may cost more than was thought.

@@ -4,10 +4,9 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type FragmentInput, spanOfText } from '../../execute/distributed/fragment.ts'
 import { Receive, ShuffledRows } from '../../execute/distributed/receive.ts'
 import { Filter } from '../../execute/operators/basic.ts'
-import { SeqScan } from '../../execute/scan/scan.ts'
+import { SeqScan } from '../../execute/scan/seq-scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { Entry, Query } from '../../query.ts'
-import { batchFilter } from '../clauses/batch-plan.ts'
 import { relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { typeOf } from '../expressions/compile.ts'
@@ -64,14 +63,12 @@ export class FragmentInputs {
   slicePaths(rel: Rel, access: TableAccess, conditions: readonly Condition[], whole: () => Path[]): Path[] {
     const input = this.#of(rel)
     if (input?.kind !== 'slice') return whole()
-    const { builder } = rel.scope
     const total = relationRows(rel.scope, access.descriptor.oid)
     const read = total * input.fraction
     const scan = (own: readonly Condition[]): SeqScan => {
-      const options = scanOptions(rel, access, own)
+      const options = scanOptions(rel, access, own, total)
       this.columns.set(input, options.registers)
-      const batch = total < builder.batchRows ? undefined : batchFilter(rel, access, own)
-      return new SeqScan({ ...options, batch, slices: input.spans.map(spanOfText) })
+      return new SeqScan({ ...options, slices: input.spans.map(spanOfText) })
     }
     const rows = Math.max(1e-6, read * combinedSelectivity(conditions))
     const sliced: Path = {

@@ -350,5 +350,5 @@ export function withVectorBounds(expr: Expr, node: Node): Node {
   if (expr.kind !== 'array' && expr.kind !== 'func' && !(expr.kind === 'subscript' && expr.assign)) return node
   const convert = (value: SqlArray | null): SqlArray | null => value && asVector(value)
   const constant = node.constant && { constant: { value: convert(node.constant.value) } }
-  return { ...node, ...constant, eval: (x) => convert(node.eval(x)), emit: undefined }
+  return { ...node, ...constant, eval: (x) => convert(node.eval(x)), emit: undefined, shape: undefined }
 }

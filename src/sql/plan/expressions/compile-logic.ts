@@ -10,6 +10,7 @@ import { emitBoolean } from './generate.ts'
 export function buildNot(arg: Node): Node {
   const a = arg.eval
   return {
+    shape: { kind: 'not', arg },
     eval: (x) => {
       const v = a(x)
       return v === null ? null : !v
@@ -24,6 +25,7 @@ export function buildNot(arg: Node): Node {
 export function buildCoalesce(args: readonly Node[]): Node {
   const evals = args.map((arg) => arg.eval)
   return {
+    shape: { kind: 'coalesce', args },
     eval: (x) => {
       for (const a of evals) {
         const v = a(x)
@@ -45,6 +47,7 @@ export function buildBoolean(kind: 'and' | 'or', args: readonly Node[]): Node {
   if (evals.length === 2) {
     const [a, b] = evals
     return {
+      shape: { kind, args },
       emit,
       eval: (x) => {
         const l = a(x)
@@ -56,6 +59,7 @@ export function buildBoolean(kind: 'and' | 'or', args: readonly Node[]): Node {
     }
   }
   return {
+    shape: { kind, args },
     emit,
     eval: (x) => {
       let unknown = false
@@ -74,6 +78,7 @@ export function buildNullTest(expr: Expr & { kind: 'isnull' }, arg: Node): Node 
   const a = arg.eval
   if (!expr.row)
     return {
+      shape: { kind: negated ? 'not null' : 'null', arg },
       eval: (x) => (a(x) === null) !== negated,
       emit: (out) => `(${out.of(arg)} ${negated ? '!==' : '==='} null)`,
     }
@@ -121,6 +126,9 @@ export function buildCase(scope: PlanScope, expr: Case, sub: Build): Node {
     return `(${start}${chosen.join('')}${out.of(last)})`
   }
   return {
+    shape: known
+      ? undefined
+      : { kind: 'case', operand: first && { term: first, register }, tests: conditions, results, otherwise: last },
     emit: known || whens.length > knobs.maxGeneratedBranches ? undefined : emit,
     eval: (x) => {
       if (operand !== undefined) x.r[register] = operand(x)

@@ -23,12 +23,12 @@ import { Journal } from '../../execute/journal.ts'
 import { readingExpressions } from '../../execute/lookahead.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { checkedInput } from '../../execute/user-calls.ts'
+import type { Term } from '../../execute/vector/term.ts'
 import type { CallSite, FunctionCode } from '../../functions/function.ts'
 import { meterInput } from '../../functions/metering.ts'
-import { castBetween, codeOf, mayWait, operatorByOid, slowCode } from '../../functions/registry.ts'
+import { castBetween, codeOf, mayWait, slowCode } from '../../functions/registry.ts'
 import type { Const, CurrentRow, Distinct, EntryColumn, Expr, Func, NullIf, Var } from '../../query.ts'
 
-import type { SqlArray } from '../../types/container/array.ts'
 import { CompositeType } from '../../types/container/record.ts'
 import { isRelativeTime } from '../../types/datetime/datetime-types.ts'
 import { firstUserOid, recordOid, textOid } from '../../types/oids.ts'
@@ -40,6 +40,7 @@ import { withRecordedCall } from '../reads/followed-sources.ts'
 import type { PlanScope } from '../scope.ts'
 import { virtualValue } from '../virtual-columns.ts'
 import { callCaseRules, collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
+import { buildAnyAll } from './compile-any.ts'
 import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import {
   compileArray,
@@ -60,7 +61,7 @@ import { noteSettingChanges } from './setting-changes.ts'
 import { isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
 import { versionColumn, wholeKeyCtid } from './system-columns.ts'
-import { type PairTest, quantify, userOperatorSublink, userOperatorTest } from './user-operator.ts'
+import { type PairTest, userOperatorSublink, userOperatorTest } from './user-operator.ts'
 
 export interface Compiled {
   readonly eval: Eval
@@ -75,11 +76,23 @@ export interface Compiled {
   readonly volatile: boolean
   /** For a routine that takes the expression into its own generated code. */
   readonly node: Node
+  /** The node, if batches may compute it. */
+  readonly term: Term | undefined
+}
+
+/** Remembers the order of the additions, so that each subexpression can tell its own. */
+class RegisterLog extends Set<number> {
+  readonly log: number[] = []
+
+  override add(register: number): this {
+    this.log.push(register)
+    return super.add(register)
+  }
 }
 
 /** Properties gathered while one expression is compiled. */
 export class Collector {
-  readonly uses = new Set<number>()
+  readonly uses = new RegisterLog()
   suspends = false
   volatile = false
   operations = 0
@@ -108,39 +121,30 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
     suspends: c.suspends,
     volatile: c.volatile,
     node,
+    term: c.suspends || c.volatile || c.operations > knobs.maxVectorOperations ? undefined : node,
   }
 }
 
 /**
- * For operators that take each row at one go: what may have to wait, as sub-queries do for what is not in memory, joins the
- * computations below them, which go on where they waited. With a filter, only for rows that pass it.
+ * For operators that take batches: an expression that may suspend or is volatile joins the computations below them, which
+ * run row by row. With a filter, it runs only for the rows that pass.
  */
-export function computeBelow(
-  scope: PlanScope,
-  expr: Expr,
-  below: Computation[],
-  filter?: Eval,
-  isReadTwice = false,
-): Compiled {
+export function computeBelow(scope: PlanScope, expr: Expr, below: Computation[], filter?: Eval): Compiled {
   const c = compile(scope, expr)
-  if (!c.suspends && !(isReadTwice && c.volatile)) return c
+  if (!c.suspends && !c.volatile) return c
   const register = scope.builder.allocate(typeOf(scope, expr.type))
   const value: Eval = filter === undefined ? c.eval : (x) => (filter(x) === true ? c.eval(x) : null)
   below.push({ eval: value, register, uses: c.uses, suspends: true })
-  return { ...c, eval: (x) => x.r[register], register, uses: new Set([register]), suspends: false }
+  const uses = new Set<number>()
+  const node = fromRegister(register, { uses })
+  return { ...c, eval: node.eval, node, term: node, register, uses, suspends: false }
 }
 
-export interface Node {
-  readonly eval: Eval
-  readonly constant?: { readonly value: Value }
-  readonly register?: number
-  readonly parameter?: boolean
+export interface Node extends Term {
   /** Always NULL, but something is computed for what it may raise. */
   readonly missing?: boolean
   /** A part of the journal: it needs an execution. */
   readonly once?: boolean
-  /** Has one value throughout an execution (steady.ts). */
-  readonly steady?: boolean
   /** Returns a JavaScript expression that does what `eval` does. */
   readonly emit?: ((out: Source) => string) | undefined
 }
@@ -166,6 +170,8 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
   const { sessionReads } = builder
   if (expr.kind === 'sqlvalue' || expr.kind === 'viatext') builder.sessionReads++
   const parts: Node[] = []
+  const { log } = c.uses
+  const firstRead = log.length
   const built = buildKind(scope, expr, c, (e) => {
     const part = build(scope, e, c)
     parts.push(part)
@@ -173,6 +179,7 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
   })
   const node = withVectorBounds(expr, built)
   if (node.constant !== undefined || node.once || parts.includes(node)) return node
+  if (node.shape === undefined && node.register === undefined) node.reads ??= [...new Set(log.slice(firstRead))]
   if (parts.length > 0) c.operations++
   if (parts.some((p) => p.constant === undefined) || !isImmutable(scope, expr))
     return !c.suspends && isSteady(scope, expr, parts)
@@ -506,7 +513,11 @@ export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector
   }
   const fixed = expr.args.map((a) => isFixed(scope, a))
   const node = callNode(row, code, args, fixed)
-  return row.volatility === 'v' ? c.once(guarded(node)) : node
+  if (row.volatility === 'v') return c.once(guarded(node))
+  const isUsual = code === plain && !(row.source.startsWith('text') && foldingOf(scope, expr.args) !== undefined)
+  const name = isUsual ? row.source : undefined
+  if (!node.missing) node.shape = { kind: 'call', name, code, args, strict: row.strict }
+  return node
 }
 
 function buildRelabel(scope: PlanScope, expr: Expr & { kind: 'relabel' }, sub: Build): Node {
@@ -539,10 +550,11 @@ function retagger(to: Type, from: Type): ((v: Value) => Value) | undefined {
 }
 
 /** A strict unary step. */
-function mapped(arg: Node, map: (v: Value, x: Execution) => Value): Node {
+export function mapped(arg: Node, map: (v: Value, x: Execution) => Value): Node {
   if (arg.constant?.value === null) return arg
   const a = arg.eval
   return {
+    shape: { kind: 'map', map, arg },
     eval: (x) => {
       const v = a(x)
       return v === null ? null : map(v, x)
@@ -628,67 +640,6 @@ function buildDomain(scope: PlanScope, expr: Expr & { kind: 'domain' }, c: Colle
       }
       return v
     },
-  }
-}
-
-function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Build, c: Collector): Node {
-  const left = sub(expr.left)
-  const right = sub(expr.right)
-  const element = typeOf(scope, expr.right.type).element
-  const own = userOperatorTest(scope, expr, [expr.left, { kind: 'casevalue', type: element, typmod: -1 }], c)
-  if (own !== undefined) {
-    c.journal?.repeats()
-    return { eval: mapped(right, ({ items }, x) => quantify(expr.any, left.eval(x), items, own, x)).eval }
-  }
-  const code = callable(scope, expr.func, [expr.left.type, element], 16, -1, { args: [expr.left, expr.right] })
-  const decisive = expr.any
-  const l = left.eval
-  const r = right.eval
-  const search = setSearch(scope, expr)
-  return {
-    eval: (x) => {
-      const array = r(x)
-      if (array === null) return null
-      const { items } = array
-      if (items.length === 0) return !decisive
-      const v = l(x)
-      const found =
-        search !== undefined && v !== null && items.length >= knobs.minSearchedListItems ? search(array, v) : undefined
-      if (found !== undefined) return found
-      let unknown = false
-      for (let i = 0; i < items.length; i++) {
-        const item = items[i]
-        if (v === null || item === null) unknown = true
-        else {
-          const test = code(v, item, x.types)
-          if (test === decisive) return decisive
-          if (test === null) unknown = true
-        }
-      }
-      return unknown ? null : !decisive
-    },
-  }
-}
-
-/** `= ANY` of a list that comes again and again, a constant or a parameter, by a set; undefined for one that is new. */
-function setSearch(
-  scope: PlanScope,
-  expr: Expr & { kind: 'anyall' },
-): ((array: SqlArray, value: Value) => boolean | null | undefined) | undefined {
-  const collation = foldingOf(scope, [expr.left, expr.right])
-  const type = typeOf(scope, expr.left.type, collation)
-  const element = typeOf(scope, typeOf(scope, expr.right.type).element, collation)
-  const operator = operatorByOid(expr.operator)
-  if (!expr.any || operator?.name !== '=' || !type.hashable || (type !== element && !operator.canHash)) return undefined
-  const sets = new WeakMap<SqlArray, Set<unknown> | null>()
-  return (array, value) => {
-    let keys = sets.get(array)
-    if (keys === undefined) return void sets.set(array, null)
-    if (keys === null) {
-      keys = new Set(array.items.map((item) => (item === null ? null : element.key(item))))
-      sets.set(array, keys)
-    }
-    return keys.has(type.key(value)) || (keys.has(null) ? null : false)
   }
 }
 

@@ -1,7 +1,6 @@
 /** The ways to join two inputs, with their costs: hash join, merge join, and nested loops with or without lookups. */
 
 import { knobs, probe } from '../../../base/index.ts'
-import { addJoinFilter } from '../../execute/batch/runtime-filter.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
@@ -11,8 +10,8 @@ import { Lookahead } from '../../execute/lookahead.ts'
 import { type Computation, Materialize, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { drain } from '../../execute/prefetch.ts'
+import { addJoinFilter } from '../../execute/scan/runtime-filter.ts'
 import type { Type } from '../../types/type.ts'
-import { buildInBatches, canProbeInBatches, probeInBatches } from '../clauses/batch-plan.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
 import { equalityType } from '../expressions/collation.ts'
 import { compile, computeBelow } from '../expressions/compile.ts'
@@ -23,8 +22,15 @@ import type { PlanBuilder } from '../scope.ts'
 import { type Condition, type EquiKey, equiKey, type Rel } from './rel.ts'
 
 /** The cost of putting a row into a hash table. */
-export const buildCost = 0.018
-const batchProbeCost = 0.001
+const buildCost = 0.018
+/** Estimate: the cost of a row that comes in a batch, for the table and for the search in it. */
+const batchBuildCost = 0.004
+const batchProbeCost = 0.0004
+
+/** Returns the cost of hashing a path's rows, less that of decoding them if they come in batches. */
+export function hashingCost({ rows, batched }: Path): number {
+  return rows * (batched ? batchBuildCost - decodeCost : buildCost)
+}
 
 export interface HashKeys {
   readonly keys: readonly EquiKey[]
@@ -51,7 +57,7 @@ export function joinWays(
   const builder = builderOf(leftRels)
   const { keys, rest } = hashKeys(conditions, leftRels, rightRels)
   if (keys.length > 0) {
-    const probesBatches = left.batched && canProbeInBatches(type, rest)
+    const probesBatches = left.batched && (type === 'inner' || rest.length === 0)
     out.push({
       batched: probesBatches,
       rows,
@@ -62,7 +68,7 @@ export function joinWays(
         (type === 'inner' ? 0 : unbatchedCost(rest, rows)) +
         left.cost +
         right.cost +
-        right.rows * buildCost +
+        hashingCost(right) +
         left.rows * (probesBatches ? batchProbeCost - decodeCost : rowCost) +
         rows * rowCost,
       build: () => {
@@ -71,9 +77,7 @@ export function joinWays(
           operator.observeLeft = builder.observed.observer(left.signature, left.rows)
           operator.observeRight = builder.observed.observer(right.signature, right.rows)
           operator.expectedRight = right.rows
-          // A join that probes the scan's own batches drops rows as early as a filter would.
-          const isAtScan = operator.batches?.scan === operator.left
-          if (!isAtScan && rows < left.rows * knobs.runtimeFilterShare) addJoinFilter(operator)
+          if (rows < left.rows * knobs.runtimeFilterShare) addJoinFilter(operator)
           return operator
         }
         return type === 'inner' ? withReadsAbove(rest, join) : join(rest)
@@ -165,7 +169,7 @@ function switchThreshold({ builder, left, inner, whole, keys }: Lookup): number 
   if (keys.rest.some((c) => c.hasSublink || c.volatile) || unbatchedCost(keys.rest, 1) > 0) return undefined
   const given = builder.context.planning?.adaptiveJoinRows ?? -1
   if (given >= 0) return given
-  const breakEven = (whole.cost + whole.rows * buildCost) / inner.cost
+  const breakEven = (whole.cost + hashingCost(whole)) / inner.cost
   probe('adaptiveJoins')
   return Math.ceil(Math.max(knobs.minJoinSwitchRows, knobs.joinSwitchFactor * left.rows, breakEven))
 }
@@ -265,8 +269,11 @@ export function hashJoin(
     computed.length === 0 ? input : new Project(input, computed)
   const inputs = [below(left, leftBelow), below(right, rightBelow)]
   const [probed, hashed] = builder.context.reads ? withRecordedKeys(type, inputs, keys, joinKeys) : inputs
-  const join = new HashJoin(type, probed, hashed, joinKeys, condition, text, (r) => builder.typeOfRegister(r))
-  probeInBatches(join, rest)
-  buildInBatches(join)
-  return join
+  return new HashJoin(type, probed, hashed, {
+    keys: joinKeys,
+    condition,
+    keyText: text,
+    typeOfRegister: (r) => builder.typeOfRegister(r),
+    hasEffects: builder.isOrderVisible,
+  })
 }

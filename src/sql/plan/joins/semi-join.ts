@@ -14,7 +14,7 @@ import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { PlanScope, refersOut } from '../scope.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
-import { buildCost, hashJoin, hashKeys, lookupJoin, pairLoop } from './join-methods.ts'
+import { hashingCost, hashJoin, hashKeys, lookupJoin, pairLoop } from './join-methods.ts'
 import { isOneTable, joinAll } from './join-order.ts'
 import { type Condition, condition, containsSublink, type EquiKey, type Rel, relsOf, subset } from './rel.ts'
 
@@ -145,7 +145,7 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
         ? Number.POSITIVE_INFINITY
         : builder.penalty('hashjoin') +
           alone.cost +
-          alone.rows * buildCost +
+          hashingCost(alone) +
           leftRows * rowCost +
           unbatchedCost(rest, leftRows)
     const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)

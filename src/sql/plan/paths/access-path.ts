@@ -3,7 +3,7 @@
  * from relations already joined (the inner side of a nested loop).
  */
 
-import { knobs } from '../../../base/index.ts'
+import { knobs, probe } from '../../../base/index.ts'
 import { hasOutdatedKeys } from '../../bind/context.ts'
 import { exprKey } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
@@ -11,14 +11,14 @@ import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
 import { readingExpressions } from '../../execute/lookahead.ts'
-import { Filter } from '../../execute/operators/basic.ts'
+import { Filter, type Condition as Test } from '../../execute/operators/basic.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import type { KeyCondition } from '../../execute/scan/append.ts'
 import { CurrentRowScan } from '../../execute/scan/current-row.ts'
-import { SeqScan } from '../../execute/scan/scan.ts'
+import { ScanFilter } from '../../execute/scan/scan-filter.ts'
+import { SeqScan } from '../../execute/scan/seq-scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { Func, SortItem } from '../../query.ts'
-import { batchFilter } from '../clauses/batch-plan.ts'
 import { readsPerRow, remoteCost } from '../cluster-planning.ts'
 import { relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
@@ -41,7 +41,7 @@ import { unionPath } from './union-path.ts'
 export const rowCost = 0.01
 export const lookupCost = 0.06
 /** The part of `rowCost` that a scan in batches pays only for the rows that it returns. */
-export const decodeCost = 0.0075
+export const decodeCost = 0.0094
 
 export function cheapest(paths: readonly Path[]): Path {
   let best = paths[0]
@@ -211,9 +211,8 @@ export function withReadsAbove(
 export function wholeScan(rel: Rel, access: TableAccess, conditions: readonly Condition[], total: number): SeqScan {
   countScans(rel.scope.builder, access.descriptor.oid)
   return new SeqScan({
-    ...scanOptions(rel, access, conditions),
+    ...scanOptions(rel, access, conditions, total),
     remote: remoteWork(rel, access, conditions),
-    batch: total < rel.scope.builder.batchRows ? undefined : batchFilter(rel, access, conditions),
   })
 }
 
@@ -265,11 +264,17 @@ function indexPaths(request: IndexRequest): Path[] {
   })
 }
 
-export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly Condition[]) {
+/** @param read the rows that the scan may read, if it gets them from a cursor */
+export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly Condition[], read = -1) {
   const { scope } = rel
   const source = scope.source(rel.entry)
   if (source.kind !== 'registers') throw new Error('an opened sub-query is not scanned')
+  const { sessionReads, batchRows } = scope.builder
   const filter = conditions.length === 0 ? undefined : compileAll(conditions)
+  const parts = filter?.parts ?? []
+  const end = parts.findIndex((part) => part.term === undefined)
+  const isVectorized = knobs.batchExecution && read >= batchRows
+  if (isVectorized) probe('batchExecution')
   return {
     access,
     alias: scope.entry(rel.entry).alias,
@@ -281,31 +286,41 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
     filterIsStable: filter?.isStable,
     carried: scope.carried?.entry === rel.entry ? scope.carried : undefined,
     remote: undefined,
-    batch: undefined,
+    batch: isVectorized
+      ? new ScanFilter(end < 0 ? parts : parts.slice(0, end), end < 0, scope.builder.sessionReads > sessionReads)
+      : undefined,
   }
 }
 
 /** All conditions as one test. */
-export function compileAll(conditions: readonly Condition[]): {
-  eval: Eval
-  uses: Set<number>
-  suspends: boolean
+export function compileAll(conditions: readonly Condition[]): Test & {
+  readonly uses: Set<number>
   /** It neither suspends nor calls a volatile function. */
-  isStable?: boolean
-  text: string
+  readonly isStable?: boolean
+  readonly parts: readonly Compiled[]
 } {
   const parts = conditions.map(compileCondition)
   const uses = new Set<number>()
   for (const p of parts) for (const u of p.uses) uses.add(u)
   const suspends = parts.some((p) => p.suspends)
   const text = conjunctionText(conditions.map((c) => exprText(c.scope, c.expr)))
-  if (!suspends)
-    return { eval: allTrue(parts.map((p) => p.eval)), uses, suspends, text, isStable: !parts.some((p) => p.volatile) }
+  if (!suspends) {
+    const isStable = !parts.some((p) => p.volatile)
+    return {
+      eval: allTrue(parts.map((p) => p.eval)),
+      uses,
+      suspends,
+      text,
+      isStable,
+      parts,
+      tests: isStable ? parts : undefined,
+    }
+  }
   const journal = new Journal()
   const evals = parts.map((p) => (p.suspends || p.volatile ? journal.part(p.eval) : p.eval))
   const whole = journal.whole(allTrue(evals))
   if (parts.some((p) => readingExpressions.has(p.eval))) readingExpressions.add(whole)
-  return { eval: whole, uses, suspends, text }
+  return { eval: whole, uses, suspends, text, parts }
 }
 
 function compileCondition(condition: Condition): Compiled {

@@ -14,7 +14,7 @@ import {
   type Recording,
   recordOpening,
 } from '../../execute/reads/recorded-scan.ts'
-import { BatchedScan } from '../../execute/scan/scan.ts'
+import { BatchedScan } from '../../execute/scan/batched-scan.ts'
 import { xmaxColumn, xminColumn } from '../../execute/version-columns.ts'
 import type { Expr } from '../../query.ts'
 import { planEstimate } from '../cost/plan-estimates.ts'

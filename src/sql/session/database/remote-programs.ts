@@ -9,8 +9,9 @@ import type { RowGatherer, RowProgram } from '../../../transaction/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { emptyQuery } from '../../bind/select.ts'
+import type { AggregateCall } from '../../execute/aggregate/calls.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
-import { type AggregateCall, keyPart } from '../../execute/operators/aggregate.ts'
+import { keyPart } from '../../execute/operators/distinct.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { planCall } from '../../plan/clauses/aggregate-plan.ts'
@@ -141,8 +142,8 @@ class Groups implements RowGatherer {
     try {
       values = keys.map(({ input }) => input(x))
       taken = calls.map(({ filter, args, strict }) => {
-        if (filter !== undefined && filter(x) !== true) return undefined
-        const own = args.map((a) => a(x))
+        if (filter !== undefined && filter.eval(x) !== true) return undefined
+        const own = args.map((a) => a.eval(x))
         return strict && own.includes(null) ? undefined : own
       })
     } catch (error) {

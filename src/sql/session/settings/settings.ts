@@ -145,7 +145,7 @@ function load(): void {
   own(
     'lattice.batch_rows',
     'integer',
-    '20000',
+    '200',
     'Sets the minimum table size, in rows, for batch execution.',
     '0',
     '2147483647',

@@ -22,9 +22,9 @@ export const oraclePlants: readonly Plant[] = [
     breaks: 'A left row whose matches do not fit in one batch loses the rest.',
     edits: [
       {
-        file: 'sql/execute/join/hash-probe.ts',
-        find: 'this.#left = i\n',
-        replace: 'this.#left = Math.min(end, i + 1)\n',
+        file: 'sql/execute/join/hash-join.ts',
+        find: 'this.#at = i\n',
+        replace: 'this.#at = Math.min(end, i + 1)\n',
       },
     ],
     wishes: {},

@@ -1,0 +1,60 @@
+/** Rows by their keys, as a hash join keeps its right side. The rows of one key form a chain. */
+import type { Type } from '../../types/type.ts'
+import type { Batch } from '../vector/batch.ts'
+import { RowStore, withRoom } from '../vector/column-store.ts'
+import { KeyTable } from '../vector/key-table.ts'
+import type { Vector } from '../vector/vector.ts'
+
+export class HashedRows {
+  readonly rows: RowStore
+  readonly keys: KeyTable
+  /** After `index`, at a key's number + 1: its first row. It is -1 for an unknown key, and for one with a NULL. */
+  heads = new Int32Array(0)
+  /** By row: its key's number, and after `index` the key's next row, or -1. */
+  following = new Int32Array(16)
+  /** Whether no key has two rows. */
+  isUnique = false
+
+  constructor(registers: readonly number[], width: number) {
+    this.rows = new RowStore(registers)
+    this.keys = new KeyTable(width)
+  }
+
+  /** About how much memory it takes. */
+  get size(): number {
+    return this.rows.size + this.keys.size + 12 * this.rows.count
+  }
+
+  add(batch: Batch, keys: readonly Vector[], types: readonly Type[]): void {
+    const { count } = batch
+    const numbers = this.keys.insert(keys, types, count, batch.arena)
+    const following = (this.following = withRoom(this.following, this.rows.count + count))
+    for (let i = 0, at = this.rows.count; i < count; i++) following[at + i] = numbers[i]
+    this.rows.append(batch)
+  }
+
+  /** Links the rows, once all are there. */
+  index(first: 'newest' | 'oldest'): void {
+    const { keys, following } = this
+    const { count } = this.rows
+    const heads = (this.heads = new Int32Array(keys.count + 1).fill(-1))
+    // The row that is put before the others last is the first one.
+    const step = first === 'newest' ? 1 : -1
+    for (let n = 0, row = first === 'newest' ? 0 : count - 1; n < count; n++, row += step) {
+      const at = following[row] + 1
+      following[row] = heads[at]
+      heads[at] = row
+    }
+    for (let n = 0; n < keys.count; n++) if (keys.hasNull(n)) heads[n + 1] = -1
+    this.isUnique = keys.count === count
+    keys.seal()
+  }
+
+  /** Returns each row's first match, or -1. */
+  find({ arena }: Batch, keys: readonly Vector[], types: readonly Type[], count: number): Int32Array {
+    const { heads } = this
+    const found = this.keys.find(keys, types, count, arena)
+    for (let i = 0; i < count; i++) found[i] = heads[found[i] + 1]
+    return found
+  }
+}

@@ -1,0 +1,222 @@
+/** A scan that gets its rows from a cursor, many at a time. A long one tests them, and passes them on, as vectors. */
+import { knobs, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { copyOf } from '../../../encoding/index.ts'
+import type { EntryBatch } from '../../../storage/index.ts'
+import { batchCapacity } from '../../../transaction/index.ts'
+import type { Execution } from '../execution.ts'
+import { Arena, ascending } from '../vector/arena.ts'
+import { RowCursor } from '../vector/rows.ts'
+import { entryPosition, StoredBatch, type StoredRows } from '../vector/stored-batch.ts'
+import type { RowDecoder } from './decoder.ts'
+import { TableScan } from './scan.ts'
+
+export abstract class BatchedScan extends TableScan {
+  /** Records the read of a live query. */
+  onOpen: ((x: Execution) => void) | undefined
+  /** What `fill` has brought. */
+  entries!: EntryBatch
+  /** The next entry, and the end of those that may be read before the next look at the clock. */
+  protected at = 0
+  protected count = 0
+  /** `next` takes its rows from batches. */
+  protected selects = false
+  /** The entries after `count`. */
+  #rest = 0
+  #arena: Arena | undefined
+  /** For `next`: over the batch's columns, or else over the positions of its entries. */
+  #rows: RowCursor | undefined
+  #positions: readonly number[] | undefined
+  /** The session's epoch when the batch was tested, and its first entry. */
+  #epoch = 0
+  #first = 0
+  /** By register: its attribute number, or 0 for a pseudo column. */
+  #columns: ReadonlyMap<number, number> | undefined
+  /** The filter's columns and the others. Null if rows are decoded in one go. */
+  #halves: readonly [tested: RowDecoder, rest: RowDecoder] | null | undefined
+  /** The entry that has only the filter's columns in the registers, or -1. */
+  #halfLoaded = -1
+
+  /** Brings the next entries. See `EngineCursor.next` for `acceptsColumns`. */
+  abstract fill(x: Execution, acceptsColumns?: boolean): Step
+
+  /** Puts an entry's row into the registers. */
+  load(x: Execution, i: number, decoder = this.decoder!, entries = this.entries): void {
+    const entry = entries.slabs[entries.slab[i]]
+    const rebuilt = this.readsTuples ? entry.columns?.tuple(entries.valueStart[i]) : undefined
+    const slab = rebuilt?.slab ?? entry
+    const start = rebuilt?.start ?? entries.valueStart[i]
+    decoder.read(x.r, slab, start)
+    if (!this.wantsPseudo) return
+    const key = (): Uint8Array => copyOf(entry.bytes, entries.keyStart[i], entries.keyEnd[i])
+    this.pseudo(x, key, entries.timestamps[i], slab, start, rebuilt?.end ?? entries.valueEnd[i])
+  }
+
+  /** The entries to ask for first, by the row goal. A LIMIT sets that only after `open`. */
+  protected get firstBatch(): number {
+    return Math.min(batchCapacity, Math.max(16, this.rowGoal))
+  }
+
+  /** To be called by `open`. */
+  protected startBatches(x: Execution): void {
+    const { batch } = this.options
+    this.onOpen?.(x)
+    this.endBatches()
+    this.at = this.count = this.#rest = 0
+    this.selects = batch !== undefined && !(batch.isEmpty && this.hasRowColumns)
+    this.held = false
+    this.#halfLoaded = -1
+  }
+
+  /** To be called by `close`. */
+  protected endBatches(): void {
+    this.#arena?.release()
+    this.#rows?.start()
+    this.batch = this.#positions = undefined
+  }
+
+  override get hasBatches(): boolean {
+    return this.options.batch?.whole === true
+  }
+
+  override nextBatch(x: Execution): Step {
+    const arena = (this.#arena ??= new Arena())
+    do {
+      arena.advance()
+      const step = this.at < this.count ? ROW : this.refill(x)
+      if (step !== ROW) return step
+      const count = this.count - this.at
+      const rows = ascending.subarray((this.#first = this.at))
+      this.at = this.count
+      this.#epoch = x.session.epoch.value
+      this.batch = this.options.batch!.apply(x, new StoredBatch(this.#storedRows(x), rows, count, arena, true))
+    } while (this.batch.count === 0)
+    return ROW
+  }
+
+  #storedRows(x: Execution): StoredRows {
+    const { access, registers } = this.options
+    this.#columns ??= new Map(
+      [...registers].filter(([n]) => n <= access.positions.length).map(([n, register]) => [register, Math.max(0, n)]),
+    )
+    const columns = this.#columns
+    return {
+      access,
+      entries: this.entries,
+      outer: x.r,
+      columnOf: (register) => columns.get(register),
+      pseudoValue: (register, entry) => {
+        if (this.hasRowColumns) this.load(x, entry, (this.#noColumns ??= this.decoderOf(new Set())))
+        else this.tableColumns(x)
+        return x.r[register]
+      },
+    }
+  }
+  #noColumns: RowDecoder | undefined
+
+  /** Splitting pays if a rejected row would allocate a value or a copy of its key. */
+  #splitDecoder(): readonly [RowDecoder, RowDecoder] | null {
+    const { access, filter, filterUses, registers } = this.options
+    if (!knobs.lateColumns || filter === undefined) return null
+    if ([...registers].some(([column, register]) => column <= 0 && filterUses.has(register))) return null
+    const decoded = this.decoder!.registers
+    const rest = this.decoderOf(new Set(decoded.filter((register) => !filterUses.has(register))))
+    if (this.keyRegister() < 0 && !rest.columns.some((n) => access.types[n - 1].storage === 'bytes')) return null
+    probe('testedColumnsFirst')
+    return [this.decoderOf(new Set(decoded.filter((register) => filterUses.has(register)))), rest]
+  }
+
+  /** As `load`, but only the filter's columns may be set until `passed` is called. */
+  protected loadToTest(x: Execution, i: number): void {
+    if (this.#halves === undefined) this.#halves = this.#splitDecoder()
+    const halves = this.#halves
+    const { entries } = this
+    const slab = entries.slabs[entries.slab[i]]
+    if (halves === null) return this.load(x, i)
+    halves[0].read(x.r, slab, entries.valueStart[i])
+    this.#halfLoaded = i
+  }
+
+  /** Completes the row that has passed the filter. Returns ROW. */
+  protected passed(x: Execution): Step {
+    if (this.#halfLoaded >= 0) this.load(x, this.#halfLoaded, this.#halves![1])
+    this.#halfLoaded = -1
+    return ROW
+  }
+
+  /** Admits as many entries as may pass between two looks at the clock. */
+  protected refill(x: Execution): Step {
+    if (this.#rest === 0) {
+      const step = this.fill(x, true)
+      if (step !== ROW) return step
+      this.#rest = this.count
+      this.count = 0
+    } else if (x.spent) return YIELD
+    const more = Math.min(this.#rest, x.pace)
+    this.#rest -= more
+    this.count += more
+    return ROW
+  }
+
+  /** Returns the entry that `next` would return after `ahead` others, or -1 if that takes a test or another batch. */
+  passedRow(ahead: number): number {
+    if (!this.selects) return this.options.filter === undefined && this.at + ahead < this.count ? this.at + ahead : -1
+    const at = (this.#rows?.at ?? 0) + ahead
+    return this.hasBatches && at < (this.#rows?.count ?? 0) ? this.#entryOf(at) : -1
+  }
+
+  #entryOf(row: number): number {
+    return (this.#positions ??= this.batch!.column(entryPosition).boxed())[row]
+  }
+
+  /** Rows that need no further test are counted, and neither fetched nor decoded. */
+  override skip(rows: number): number {
+    if (this.selects) return this.hasBatches ? (this.#rows?.skip(rows) ?? 0) : 0
+    const skipped = this.options.filter === undefined ? Math.min(rows, this.count - this.at) : 0
+    this.at += skipped
+    return skipped
+  }
+
+  /** As `next`, by way of batches. */
+  protected nextSelected(x: Execution): Step {
+    const { batch, filter, filterSuspends } = this.options
+    const rows = (this.#rows ??= new RowCursor(this.#readRegisters()))
+    for (;;) {
+      if (!this.held) {
+        if (rows.count > 0 && this.#epoch !== x.session.epoch.value && batch!.readsSession) return this.#testAgain(x)
+        if (rows.at === rows.count) {
+          rows.start()
+          const step = this.nextBatch(x)
+          if (step !== ROW) return step
+          rows.start(this.batch)
+          this.#positions = undefined
+        }
+        this.#halfLoaded = -1
+        if (!this.hasRowColumns) rows.load(x, this.rowGoal)
+        else if (batch!.whole) this.load(x, this.#entryOf(rows.at++))
+        else this.loadToTest(x, this.#entryOf(rows.at++))
+        if (batch!.whole) return ROW
+      }
+      this.held = filterSuspends
+      const pass = filter!(x)
+      this.held = false
+      if (pass === true) return this.passed(x)
+    }
+  }
+
+  /** A setting has changed since the batch was tested, so the scan goes on row by row. */
+  #testAgain(x: Execution): Step {
+    const { at } = this.#rows!
+    this.at = at === 0 ? this.#first : this.#entryOf(at - 1) + 1
+    this.endBatches()
+    this.selects = false
+    return this.next(x)
+  }
+
+  /** It leaves out the columns that only a filter of batches reads. */
+  #readRegisters(): number[] {
+    const { needed, options } = this
+    const isRead = (register: number): boolean =>
+      needed === undefined || needed.has(register) || !this.hasBatches || !options.filterUses.has(register)
+    return [...options.registers].flatMap(([n, r]) => (n <= options.access.positions.length && isRead(r) ? r : []))
+  }
+}

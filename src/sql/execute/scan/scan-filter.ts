@@ -1,0 +1,100 @@
+/** The tests that a scan applies to whole batches: its own conditions, and the runtime filters of operators above it. */
+import { getOrInsert } from '../../../base/index.ts'
+import { Numeric } from '../../types/number/numeric.ts'
+import type { Execution } from '../execution.ts'
+import type { Batch } from '../vector/batch.ts'
+import { filter } from '../vector/evaluate.ts'
+import type { StoredBatch } from '../vector/stored-batch.ts'
+import type { Expression, Term } from '../vector/term.ts'
+
+export interface RuntimeFilter {
+  /** For EXPLAIN. */
+  readonly text: string
+  /** Returns the rows that the operator may still use. */
+  keep(batch: Batch): Batch
+}
+
+/** Comparisons of one column with values that are the same for all rows. */
+interface Range {
+  readonly register: number
+  readonly tests: Expression[]
+  readonly bounds: { readonly value: Term; readonly test: string }[]
+}
+
+const mirrored: Readonly<Record<string, string>> = { eq: 'eq', lt: 'gt', le: 'ge', gt: 'lt', ge: 'le' }
+const comparison = /^(?:int\d+|numeric_|date_|time_|timestamp_)(eq|lt|le|gt|ge)$/
+
+export class ScanFilter {
+  readonly tests: readonly Expression[]
+  /** The tests are all of the scan's condition. Otherwise they are its first part, and rows that pass are tested again. */
+  readonly whole: boolean
+  /** Their results may depend on the session's settings. */
+  readonly readsSession: boolean
+  readonly runtimeFilters: RuntimeFilter[] = []
+  /** Counts the rows that it has dropped. */
+  rejected = 0
+  #ranges: readonly Range[] | undefined
+  /** The tests after those of the ranges. */
+  #others: readonly Expression[] = []
+
+  constructor(tests: readonly Expression[], whole: boolean, readsSession: boolean) {
+    this.readsSession = readsSession
+    this.tests = tests
+    this.whole = whole
+  }
+
+  get isEmpty(): boolean {
+    return this.tests.length + this.runtimeFilters.length === 0
+  }
+
+  apply(x: Execution, all: StoredBatch): Batch {
+    if (this.#ranges === undefined) {
+      this.#ranges = leadingRanges(this.tests)
+      this.#others = this.tests.slice(this.#ranges.reduce((count, range) => count + range.tests.length, 0))
+    }
+    let stored = all
+    let tests = this.#others
+    for (const range of this.#ranges) {
+      const narrowed = stored.count === 0 ? stored : within(x, stored, range)
+      if (narrowed === undefined) tests = [...range.tests, ...tests]
+      else stored = narrowed
+    }
+    let batch = stored.count === 0 || tests.length === 0 ? stored : filter(x, stored, tests)
+    for (const runtime of this.runtimeFilters) if (batch.count > 0) batch = runtime.keep(batch)
+    this.rejected += all.count - batch.count
+    return batch
+  }
+}
+
+/** Returns undefined unless the bounds are integers, at the scale of the column's type. */
+function within(x: Execution, batch: StoredBatch, { register, bounds }: Range): StoredBatch | undefined {
+  const scale = batch.scaleOf(register)
+  let [low, high] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]
+  for (const { value, test } of bounds) {
+    const limit = value.eval(x)
+    const isShort = limit instanceof Numeric && typeof limit.coefficient === 'number' && limit.scale <= scale
+    const number = isShort ? Number(limit.coefficient) * 10 ** (scale - limit.scale) : limit
+    if (!Number.isSafeInteger(number) || Math.abs(number) === Number.MAX_SAFE_INTEGER) return undefined
+    if (test[0] !== 'l') low = Math.max(low, test === 'gt' ? number + 1 : number)
+    if (test[0] !== 'g') high = Math.min(high, test === 'lt' ? number - 1 : number)
+  }
+  return batch.within(register, low, high, scale)
+}
+
+/** These cannot fail, so their order is free. It stops at any other test, whose errors a later one must not hide. */
+function leadingRanges(tests: readonly Expression[]): Range[] {
+  const ranges = new Map<number, Range>()
+  const isKnown = (term: Term): boolean => term.constant !== undefined || term.parameter === true
+  for (const expression of tests) {
+    const shape = expression.term?.shape
+    const test = shape?.kind === 'call' ? comparison.exec(shape.name ?? '')?.[1] : undefined
+    if (shape?.kind !== 'call' || test === undefined) break
+    const isMirrored = isKnown(shape.args[0])
+    const [{ register }, value] = isMirrored ? shape.args.toReversed() : shape.args
+    if (register === undefined || !isKnown(value)) break
+    const range = getOrInsert(ranges, register, () => ({ register, tests: [], bounds: [] }))
+    range.tests.push(expression)
+    range.bounds.push({ value, test: isMirrored ? mirrored[test] : test })
+  }
+  return [...ranges.values()]
+}

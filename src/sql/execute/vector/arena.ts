@@ -1,0 +1,60 @@
+/** The arrays of one batch and of the vectors computed from it. They return to the thread's pool when the next batch begins. */
+import { type DbError, knobs } from '../../../base/index.ts'
+import { batchCapacity } from '../../../transaction/index.ts'
+
+const freeNumbers: Float64Array[] = []
+const freeIntegers: Int32Array[] = []
+const freeFlags: Uint8Array[] = []
+
+/** Never written. */
+export const zeros = new Int32Array(batchCapacity)
+export const ascending = zeros.map((_, i) => i)
+export const noNulls = new Uint8Array(batchCapacity)
+
+export class Arena {
+  /** The error of the row after the batch's last one. It is raised only if the consumer asks for more rows. */
+  failure: DbError | undefined = undefined
+  readonly #numbers: Float64Array[] = []
+  readonly #integers: Int32Array[] = []
+  readonly #flags: Uint8Array[] = []
+
+  /** The contents of these three are arbitrary. */
+  numbers(): Float64Array {
+    const array = freeNumbers.pop() ?? new Float64Array(batchCapacity)
+    this.#numbers.push(array)
+    return array
+  }
+
+  integers(): Int32Array {
+    const array = freeIntegers.pop() ?? new Int32Array(batchCapacity)
+    this.#integers.push(array)
+    return array
+  }
+
+  flags(): Uint8Array {
+    const array = freeFlags.pop() ?? new Uint8Array(batchCapacity)
+    this.#flags.push(array)
+    return array
+  }
+
+  /** Starts the next batch. Throws the error that ended the last one. */
+  advance(): void {
+    const { failure } = this
+    this.release()
+    if (failure !== undefined) throw failure
+  }
+
+  release(): void {
+    this.failure = undefined
+    recycle(this.#numbers, freeNumbers)
+    recycle(this.#integers, freeIntegers)
+    recycle(this.#flags, freeFlags)
+  }
+}
+
+function recycle<T>(used: T[], free: T[]): void {
+  while (used.length > 0) {
+    const array = used.pop()!
+    if (free.length < knobs.maxPooledVectors) free.push(array)
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Arithmetic and comparisons over vectors of doubles. Each formula has one loop, which all queries share, so it is compiled once.
+ * A loop gives up at a result that may be inexact or an error, and the function's own code computes that batch.
+ */
+import { ByteWriter } from '../../../encoding/index.ts'
+import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
+import { type Formula, formulas } from '../../functions/number/formulas.ts'
+import { dayMicros } from '../../types/datetime/calendar.ts'
+import { type Arena, noNulls } from './arena.ts'
+import { isPlainText } from './key-codes.ts'
+import { sameBytes } from './string-table.ts'
+import { constantVector, numberVector, type Vector } from './vector.ts'
+
+type Loop = (count: number, a: Float64Array, b: Float64Array, nulls: Uint8Array, out: Float64Array) => boolean
+/** Returns undefined if the arguments or the results are not all doubles. */
+export type Kernel = (a: Vector, b: Vector, arena: Arena) => Vector | undefined
+
+const loops = new WeakMap<Formula, Loop>()
+
+function loopOf(formula: Formula): Loop {
+  let loop = loops.get(formula)
+  if (loop === undefined) {
+    const { code, unusable, form } = formula
+    const check = unusable ? `if (${unusable('t', 'a', 'b')}) { if (nulls[i] === 0) return false; t = 0 }` : ''
+    const source = `for (let i = 0; i < count; i++) {
+      const a = left[i], b = right[i]
+      let t = ${code('a', 'b')}
+      ${check}
+      out[i] = ${form === 'boolean' ? '+t' : 't'}
+    }
+    return true`
+    loop = new Function('count', 'left', 'right', 'nulls', 'out', source) as Loop
+    loops.set(formula, loop)
+  }
+  return loop
+}
+
+function eitherNull({ nulls: a, count }: Vector, { nulls: b }: Vector, arena: Arena): Uint8Array {
+  if (a === undefined || b === undefined || a === b) return a ?? b ?? noNulls
+  const out = arena.flags()
+  for (let i = 0; i < count; i++) out[i] = a[i] | b[i]
+  return out
+}
+
+function compute(name: string, a: Vector, b: Vector, arena: Arena): Vector | undefined {
+  if (!a.unbox(arena) || !b.unbox(arena)) return undefined
+  const formula = formulas.get(name)!
+  const [out, nulls] = [arena.numbers(), eitherNull(a, b, arena)]
+  const isExact = loopOf(formula)(a.count, a.numbers, b.numbers, nulls, out)
+  return isExact ? numberVector(formula.form, out, nulls, a.count) : undefined
+}
+
+function asDecimal(vector: Vector | undefined, scale: number): Vector | undefined {
+  return vector && numberVector('decimal', vector.numbers, vector.nulls, vector.count, scale)
+}
+
+/** Limit: the results of larger scales would rarely be exact doubles. */
+const maxScale = 15
+
+function atScale(vector: Vector, scale: number, arena: Arena): Vector | undefined {
+  if (vector.scale === scale) return vector
+  return compute('int8mul', vector, constantVector(10 ** (scale - vector.scale), vector.count), arena)
+}
+
+/** Applies a formula of int8 to the coefficients, at the larger scale. */
+function aligned(name: string): Kernel {
+  return (a, b, arena) => {
+    if (!a.unbox(arena) || !b.unbox(arena) || a.scale > maxScale || b.scale > maxScale) return undefined
+    const scale = Math.max(a.scale, b.scale)
+    const [left, right] = [atScale(a, scale, arena), atScale(b, scale, arena)]
+    const result = left && right && compute(name, left, right, arena)
+    return result?.kind === 'number' ? asDecimal(result, scale) : result
+  }
+}
+
+const fromInteger: Kernel = (a, _, arena) => (a.unbox(arena) ? asDecimal(a, 0) : undefined)
+
+/** Compares stored text with a constant in place. */
+function textEquality(wanted: number): Kernel {
+  return (a, b, arena) => {
+    const [{ bytes, nulls, count }, constant] = a.isConstant ? [b, a] : [a, b]
+    if (bytes === undefined || !isPlainText(bytes.type) || !constant.isConstant) return undefined
+    const text: string | null = constant.valueAt(0)
+    if (text === null || text.length > maxComparedLength) return undefined
+    compared.reset()
+    const length = compared.utf8(text)
+    const [{ slabs, starts, ends }, { view }, out] = [bytes, compared.slab, arena.numbers()]
+    for (let i = 0; i < count; i++)
+      out[i] =
+        ends[i] - starts[i] === length && sameBytes(slabs[i].view, starts[i], ends[i], view, 0) ? wanted : 1 - wanted
+    return numberVector('boolean', out, nulls, count)
+  }
+}
+
+/** Limit: a longer text is compared as a string, and does not enlarge the shared buffer. */
+const maxComparedLength = 1024
+const compared = new ByteWriter(64)
+
+function atMidnight(date: Vector, arena: Arena): Vector | undefined {
+  return compute('int8mul', date, constantVector(dayMicros, date.count), arena)
+}
+
+const kernels = new Map<string, Kernel | undefined>([
+  ['numeric_add', aligned('int8pl')],
+  ['numeric_sub', aligned('int8mi')],
+  ['numeric_uminus', aligned('int8um')],
+  ['numeric_abs', aligned('int8abs')],
+  [
+    'numeric_mul',
+    (a, b, arena) => {
+      const product = compute('int8mul', a, b, arena)
+      return a.scale + b.scale > maxScale ? undefined : asDecimal(product, a.scale + b.scale)
+    },
+  ],
+  ['int2_numeric', fromInteger],
+  ['int4_numeric', fromInteger],
+  ['int8_numeric', fromInteger],
+  ['texteq', textEquality(1)],
+  ['textne', textEquality(0)],
+  [
+    'time_bucket',
+    (width, time, arena) => {
+      const interval = width.isConstant ? width.valueAt(0) : null
+      const micros = interval === null ? Number.NaN : fixedWidth(interval)
+      return Number.isNaN(micros) ? undefined : compute('time_bucket', constantVector(micros, time.count), time, arena)
+    },
+  ],
+])
+for (const test of ['eq', 'ne', 'lt', 'le', 'gt', 'ge']) {
+  const compare = (a: Vector | undefined, b: Vector | undefined, arena: Arena): Vector | undefined =>
+    a && b && compute(`int8${test}`, a, b, arena)
+  kernels.set(`numeric_${test}`, aligned(`int8${test}`))
+  kernels.set(`date_${test}_timestamp`, (a, b, arena) => compare(atMidnight(a, arena), b, arena))
+  kernels.set(`timestamp_${test}_date`, (a, b, arena) => compare(a, atMidnight(b, arena), arena))
+}
+
+/** Returns the kernel of a strict function of one or two arguments. The first of one stands for both. */
+export function kernelOf(name: string): Kernel | undefined {
+  if (!kernels.has(name) && formulas.has(name)) kernels.set(name, (a, b, arena) => compute(name, a, b, arena))
+  return kernels.get(name)
+}

@@ -1,0 +1,108 @@
+/**
+ * Turns the values of a key column into doubles that are equal exactly when the values are.
+ *
+ * A number is its own code, and so is a numeric of up to 15 digits. Any other value gets a number from a string table, and a
+ * code beyond all of those.
+ */
+import { ByteWriter } from '../../../encoding/index.ts'
+import { Numeric, trimScale } from '../../types/number/numeric.ts'
+import { bpcharOid, textOid, uuidOid, varcharOid } from '../../types/oids.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Arena } from './arena.ts'
+import { StringTable } from './string-table.ts'
+import type { Vector } from './vector.ts'
+
+/** Format: the code of NULL. String n has n + 2 times this, and an unknown one minus this. */
+export const nullCode = 2 ** 900
+/** Limit: distinct decimals below this are distinct doubles. */
+const maxCoefficient = 1e15
+/** Limit: the largest power of ten that is an exact double. */
+const maxScale = 22
+
+/** Limit: a longer key gets a buffer of its own. */
+const maxSharedKeyLength = 16_384
+
+const shared = new ByteWriter(256)
+
+/** Whether values of the type are stored as their UTF-8. */
+export function isPlainText({ oid, fold }: Type): boolean {
+  return (oid === textOid || oid === varcharOid || oid === bpcharOid) && fold === undefined
+}
+
+export class KeyCodes {
+  #strings: StringTable | undefined = undefined
+
+  get size(): number {
+    return this.#strings?.size ?? 0
+  }
+
+  /** Writes row i's code to `out[at + i * stride]`. @param adds otherwise new values all get the code of no known one */
+  encode(vector: Vector, type: Type, adds: boolean, out: Float64Array, at: number, stride: number, arena: Arena): void {
+    const { count, entries, bytes, nulls } = vector
+    if (vector.hasNumbers && writeNumbers(vector, out, at, stride)) {
+      if (nulls !== undefined) for (let i = 0; i < count; i++) if (nulls[i] !== 0) out[at + i * stride] = nullCode
+    } else if (entries !== undefined) {
+      const { codes } = vector
+      const own = arena.numbers()
+      this.encode(entries, type, adds, own, 0, 1, arena)
+      for (let i = 0; i < count; i++, at += stride) out[at] = own[codes[i]]
+    } else if (bytes !== undefined && (type.oid === uuidOid || (isPlainText(type) && isPlainText(bytes.type)))) {
+      const { slabs, starts, ends } = bytes
+      const strings = (this.#strings ??= new StringTable())
+      const isPadded = type.oid === bpcharOid
+      for (let i = 0; i < count; i++, at += stride) {
+        let end = ends[i]
+        if (isPadded) while (end > starts[i] && slabs[i].bytes[end - 1] === 0x20) end--
+        const isNull = nulls !== undefined && nulls[i] !== 0
+        out[at] = isNull ? nullCode : stringCode(strings.numberOf(slabs[i], starts[i], end, adds))
+      }
+    } else {
+      const values = vector.boxed()
+      for (let i = 0; i < count; i++, at += stride)
+        out[at] = i > 0 && values[i] === values[i - 1] ? out[at - stride] : this.codeOf(values[i], type, adds)
+    }
+  }
+
+  codeOf(value: Value, type: Type, adds: boolean): number {
+    if (typeof value === 'number' && Math.abs(value) < nullCode) return value + 0
+    if (value === null || value === undefined) return nullCode
+    if (typeof value === 'boolean') return value ? 1 : 0
+    if (value instanceof Numeric) {
+      const { coefficient, scale } = isShort(value) ? value : trimScale(value)
+      if (typeof coefficient === 'number' && Math.abs(coefficient) < maxCoefficient && scale <= maxScale)
+        return coefficient / 10 ** scale + 0
+    }
+    const key = type.oid === uuidOid ? value : type.key(value)
+    const out = typeof key === 'string' && key.length > maxSharedKeyLength ? new ByteWriter(key.length) : shared
+    out.reset()
+    if (type.oid === uuidOid) type.encode(key, out)
+    else if (typeof key === 'string') out.utf8(key)
+    else {
+      // No UTF-8 has this byte.
+      out.u8(0xff)
+      out.utf8(String(key))
+    }
+    return stringCode((this.#strings ??= new StringTable()).numberOf(out.slab, 0, out.length, adds))
+  }
+}
+
+function isShort({ coefficient, scale }: Numeric): boolean {
+  return typeof coefficient === 'number' && Math.abs(coefficient) < maxCoefficient && scale <= maxScale
+}
+
+function stringCode(number: number): number {
+  return (number < 0 ? -1 : number + 2) * nullCode
+}
+
+/** Returns false if some number is not its own code. */
+function writeNumbers({ count, numbers, kind, scale }: Vector, out: Float64Array, at: number, stride: number): boolean {
+  const limit = kind === 'decimal' ? maxCoefficient : nullCode
+  if (scale > maxScale) return false
+  for (let i = 0, to = at; i < count; i++, to += stride) {
+    if (Math.abs(numbers[i]) >= limit) return false
+    out[to] = numbers[i] + 0
+  }
+  const divisor = 10 ** scale
+  if (scale > 0) for (let i = 0; i < count; i++, at += stride) out[at] /= divisor
+  return true
+}

@@ -1,0 +1,202 @@
+/**
+ * The hash table of joins, groups, DISTINCT, set operations and lists. It numbers distinct keys from 0, in the order in which
+ * they first come. NULL equals NULL.
+ */
+import { batchCapacity } from '../../../transaction/index.ts'
+import type { Type, Value } from '../../types/type.ts'
+import { Arena, zeros } from './arena.ts'
+import { withRoom } from './column-store.ts'
+import { KeyCodes, nullCode } from './key-codes.ts'
+import { type Vector, valueVector } from './vector.ts'
+
+/** The codes of a batch's keys, row by row, and the same memory as words. */
+let codes = new Float64Array(4 * batchCapacity)
+let words = new Int32Array(codes.buffer)
+
+/** Estimate: `seal` addresses keys directly if they take no more words each than this, and filters by a bitmap up to 32 times as sparse. */
+const maxWordsPerKey = 16
+
+const noIntegers = new Int32Array(0)
+
+export class KeyTable {
+  count = 0
+  readonly #width: number
+  readonly #columns: readonly KeyCodes[]
+  /** The codes of key n begin at n × width. */
+  #keys = new Float64Array(8)
+  /** A number + 1 in each used slot. At most half are used. */
+  #slots = new Int32Array(16)
+  #shift = 28
+  /** After `seal`, for integer keys from `#least` on: a number + 1 for each, or else a bit. */
+  #direct = noIntegers
+  #bitmap = noIntegers
+  #least = 0
+
+  constructor(width: number) {
+    this.#width = width
+    this.#columns = Array.from({ length: width }, () => new KeyCodes())
+    if (codes.length < width * batchCapacity)
+      words = new Int32Array((codes = new Float64Array(width * batchCapacity)).buffer)
+  }
+
+  /** About how much memory it takes. */
+  get size(): number {
+    let size = (12 * this.#width + 12) * this.count + 4 * (this.#direct.length + this.#bitmap.length)
+    for (const column of this.#columns) size += column.size
+    return size
+  }
+
+  /** Returns each row's number. New keys are added. */
+  insert(keys: readonly Vector[], types: readonly Type[], count: number, arena: Arena): Int32Array {
+    if (this.#width === 0) {
+      this.count = 1
+      return zeros
+    }
+    this.#encode(keys, types, true, arena)
+    this.#keys = withRoom(this.#keys, (this.count + count) * this.#width)
+    if (2 * (this.count + count) > this.#slots.length) this.#grow(this.count + count)
+    const out = arena.integers()
+    this.#search(count, out, true)
+    return out
+  }
+
+  /** Adds the keys of a table of one column. */
+  insertAll(values: readonly Value[], type: Type): void {
+    const arena = new Arena()
+    for (let from = 0; from < values.length; from += batchCapacity) {
+      const keys = valueVector(values.slice(from, from + batchCapacity))
+      this.insert([keys], [type], keys.count, arena)
+      arena.release()
+    }
+  }
+
+  /** Returns each row's number, or -1. */
+  find(keys: readonly Vector[], types: readonly Type[], count: number, arena: Arena): Int32Array {
+    const out = arena.integers()
+    if (this.#width === 0) return out.fill(this.count - 1, 0, count)
+    const [first] = keys
+    if (this.#direct.length + this.#bitmap.length > 0 && first.kind === 'number' && first.nulls === undefined)
+      this.#findIntegers(first.numbers, count, out)
+    else {
+      this.#encode(keys, types, false, arena)
+      this.#search(count, out, false)
+    }
+    return out
+  }
+
+  /** As `find`, for one row. */
+  findOne(values: readonly Value[], types: readonly Type[]): number {
+    for (let k = 0; k < values.length; k++) codes[k] = this.#columns[k].codeOf(values[k], types[k], false)
+    return this.#width === 0 ? this.count - 1 : this.#slots[this.#slotOf(0)] - 1
+  }
+
+  hasNull(number: number): boolean {
+    for (let k = 0; k < this.#width; k++) if (this.#keys[number * this.#width + k] === nullCode) return true
+    return false
+  }
+
+  /** Speeds up `find` once all keys are there. */
+  seal(): void {
+    const keys = this.#keys
+    if (this.#width !== 1 || this.count === 0) return
+    let [least, most] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
+    for (let n = 0; n < this.count; n++) {
+      if (keys[n] === nullCode) continue
+      if (!Number.isSafeInteger(keys[n])) return
+      least = Math.min(least, keys[n])
+      most = Math.max(most, keys[n])
+    }
+    const range = most - least + 1
+    const room = maxWordsPerKey * this.count
+    if (!(range > 0 && range <= Math.min(32 * room, 2 ** 30))) return
+    this.#least = least
+    if (range <= room) this.#direct = new Int32Array(range)
+    else this.#bitmap = new Int32Array(Math.ceil(range / 32))
+    for (let n = 0; n < this.count; n++) {
+      const at = keys[n] - least
+      if (keys[n] === nullCode) continue
+      if (range <= room) this.#direct[at] = n + 1
+      else this.#bitmap[at >> 5] |= 1 << at
+    }
+  }
+
+  #encode(keys: readonly Vector[], types: readonly Type[], adds: boolean, arena: Arena): void {
+    for (let k = 0; k < keys.length; k++) this.#columns[k].encode(keys[k], types[k], adds, codes, k, keys.length, arena)
+  }
+
+  #findIntegers(numbers: Float64Array, count: number, out: Int32Array): void {
+    const [direct, bitmap, least] = [this.#direct, this.#bitmap, this.#least]
+    const range = direct.length + 32 * bitmap.length
+    for (let i = 0; i < count; i++) {
+      const offset = numbers[i] - least
+      const at = offset | 0
+      if (at !== offset || at >>> 0 >= range) out[i] = -1
+      else if (direct.length > 0 && at + least === numbers[i]) out[i] = direct[at] - 1
+      else if (direct.length > 0 || (bitmap[at >> 5] & (1 << at)) === 0) out[i] = -1
+      else {
+        codes[0] = numbers[i] + 0
+        out[i] = this.#slots[this.#slotOf(0)] - 1
+      }
+    }
+  }
+
+  #search(count: number, out: Int32Array, adds: boolean): void {
+    const width = this.#width
+    const [keys, slots, own] = [this.#keys, this.#slots, codes]
+    for (let i = 0, from = 0; i < count; i++, from += width) {
+      // Rows often come in runs of one key.
+      if (width === 1 && i > 0 && own[i] === own[i - 1]) {
+        out[i] = out[i - 1]
+        continue
+      }
+      const at = this.#slotOf(from)
+      if (slots[at] === 0 && adds) {
+        for (let k = 0; k < width; k++) keys[this.count * width + k] = own[from + k]
+        slots[at] = ++this.count
+      }
+      out[i] = slots[at] - 1
+    }
+  }
+
+  /** Returns the slot of the key that begins at `codes[from]`, or the free one that it would take. */
+  #slotOf(from: number): number {
+    const width = this.#width
+    const keys = this.#keys
+    const slots = this.#slots
+    const own = codes
+    for (let at = hashOf(words, from, width) >>> this.#shift; ; at = (at + 1) & (slots.length - 1)) {
+      const start = (slots[at] - 1) * width
+      if (start < 0) return at
+      let k = 0
+      while (k < width && keys[start + k] === own[from + k]) k++
+      if (k === width) return at
+    }
+  }
+
+  #grow(count: number): void {
+    this.#shift = Math.clz32((count < 1 << 16 ? 4 : 2) * count - 1)
+    const slots = (this.#slots = new Int32Array(2 ** (32 - this.#shift)))
+    const own = new Int32Array(this.#keys.buffer)
+    for (let n = 0; n < this.count; n++) {
+      let at = hashOf(own, n * this.#width, this.#width) >>> this.#shift
+      while (slots[at] !== 0) at = (at + 1) & (slots.length - 1)
+      slots[at] = n + 1
+    }
+  }
+}
+
+function hashOf(words: Int32Array, from: number, width: number): number {
+  let hash = 0
+  for (let at = 2 * from; at < 2 * (from + width); at += 2) {
+    hash = Math.imul(hash ^ words[at + 1] ^ Math.imul(words[at] ^ (words[at] >>> 16), 0x85ebca6b), 0x9e3779b1)
+    hash = Math.imul(hash ^ (hash >>> 15), 0xc2b2ae35)
+  }
+  return hash
+}
+
+/** Returns the first row of each key that `insert` has just added, after the `known` ones. */
+export function firstRows(numbers: Int32Array, count: number, known: number, arena: Arena): Int32Array {
+  const rows = arena.integers()
+  for (let i = 0, next = known; i < count; i++) if (numbers[i] === next) rows[next++ - known] = i
+  return rows
+}

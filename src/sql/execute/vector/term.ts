@@ -1,0 +1,62 @@
+/** Compiled expressions as operators see them. Each has a closure over one row, and may tell how to compute it for a batch. */
+import type { FunctionCode } from '../../functions/function.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { Eval, Execution } from '../execution.ts'
+
+export interface Term {
+  readonly eval: Eval
+  readonly constant?: { readonly value: Value }
+  readonly register?: number
+  readonly parameter?: boolean
+  /** Has one value throughout an execution (plan/expressions/steady.ts). */
+  readonly steady?: boolean
+  shape?: Shape | undefined
+  /** Of a term without a shape: the registers that its closure reads. */
+  reads?: readonly number[] | undefined
+}
+
+export type Shape =
+  /** A built-in function. `name` is its source in pg_proc, if its usual meaning holds for these arguments. */
+  | {
+      readonly kind: 'call'
+      readonly name: string | undefined
+      readonly code: FunctionCode
+      readonly args: readonly Term[]
+      readonly strict: boolean
+    }
+  /** A strict step. */
+  | { readonly kind: 'map'; readonly map: (value: Value, x: Execution) => Value; readonly arg: Term }
+  | { readonly kind: 'and' | 'or' | 'coalesce'; readonly args: readonly Term[] }
+  | { readonly kind: 'not' | 'null' | 'not null'; readonly arg: Term }
+  | {
+      readonly kind: 'case'
+      /** The tests read it from its register. */
+      readonly operand: { readonly term: Term; readonly register: number } | undefined
+      readonly tests: readonly Term[]
+      readonly results: readonly Term[]
+      readonly otherwise: Term
+    }
+  /** `= ANY` of a list that does not depend on the row. */
+  | { readonly kind: 'in'; readonly arg: Term; readonly list: Term; readonly type: Type; readonly element: Type }
+
+export interface Expression {
+  readonly eval: Eval
+  readonly uses: ReadonlySet<number>
+  /** Set if it neither suspends nor has effects, so that it may be computed ahead, or twice. */
+  readonly term?: Term | undefined
+}
+
+export function registerExpression(register: number): Expression {
+  const read: Eval = (x) => x.r[register]
+  return { eval: read, uses: new Set([register]), term: { eval: read, register } }
+}
+
+export function constantExpression(value: Value): Expression {
+  const read: Eval = () => value
+  return { eval: read, uses: new Set(), term: { eval: read, constant: { value } } }
+}
+
+/** Whether computing it can neither fail nor observe the session. */
+export function isPlain({ term }: Expression): boolean {
+  return term?.register !== undefined || term?.constant !== undefined
+}

@@ -243,6 +243,9 @@ test('progress shows while a command runs, and a cancelled one leaves nothing', 
     ),
     [0, 0],
   )
+  // Spill files are removed in the background.
+  for (let turn = 0; turn < 1e6 && readdirSync(join(directory, 'temporary')).length > 0; turn++)
+    await new Promise(setImmediate)
   assert.deepEqual(readdirSync(join(directory, 'temporary')), [])
 })
 

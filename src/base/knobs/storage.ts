@@ -106,7 +106,7 @@ export const storageKnobs = {
   firstMemtableEntries: threshold(12, 1),
   /** In a smaller block, the headers of the columns outweigh the savings. */
   minColumnarEntries: threshold(16, 2),
-  /** A column block is closed at this many entries. Invariant: at most 1,024. */
+  /** A column block is closed at this many entries, or a multiple of them for a time series. */
   columnBlockRows: threshold(1024, 3, 37),
   /** A scan's shorter stretches of tuples are scattered changes, and earn no conversion to columns. */
   minConvertedStretch: threshold(16, 1),

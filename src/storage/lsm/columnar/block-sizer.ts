@@ -9,13 +9,15 @@ import { descriptorBytes, descriptors, maxBlockRows } from './column-format.ts'
 const columnBlockFactor = 2
 /** Limit: the size of a column block's rows, in row blocks. */
 const maxRowBlocks = 16
+/** Estimate: time series get this many times the rows, over which headers and dictionaries spread. Point reads of them are rare. */
+const timeSeriesFactor = 4
 /** Estimate: a compression ratio holds for rows whose mean size is within this share of those that it was measured on. */
 const sizeTolerance = 0.25
 
 export class BlockSizer {
   readonly shape: TableShape
   readonly #blockBytes: number
-  readonly #maxRows = Math.min(maxBlockRows, knobs.columnBlockRows)
+  readonly #maxRows: number
   /** The size at which the open block is full. It is 0 until the block has the size of a row block. */
   #limit = 0
   /** Of the last encoded block: the mean size of its entries, and their size as rows per byte by column. */
@@ -25,6 +27,7 @@ export class BlockSizer {
   constructor(shape: TableShape, blockBytes: number) {
     this.shape = shape
     this.#blockBytes = blockBytes
+    this.#maxRows = Math.min(maxBlockRows, knobs.columnBlockRows * (shape.isTimeSeries ? timeSeriesFactor : 1))
   }
 
   isFull(block: BlockBuilder): boolean {
@@ -32,7 +35,7 @@ export class BlockSizer {
     if (this.#limit > 0) return block.size >= this.#limit
     if (block.size < this.#blockBytes) return false
     if (!this.#suitsColumns(block)) return true
-    this.#limit = maxRowBlocks * this.#blockBytes
+    this.#limit = maxRowBlocks * this.#blockBytes * (this.shape.isTimeSeries ? timeSeriesFactor / 2 : 1)
     if (this.shape.isTimeSeries) return false
     if (Math.abs(block.size / block.count - this.#entryBytes) > sizeTolerance * this.#entryBytes) this.#encode(block)
     this.#limit = Math.min(this.#limit, columnBlockFactor * this.#ratio * this.#blockBytes)

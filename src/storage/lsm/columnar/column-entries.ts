@@ -2,14 +2,15 @@
 import { copyWords } from '../../../encoding/index.ts'
 import type { Tuple } from '../../column-block.ts'
 import type { Slab } from '../../engine.ts'
-import { batchCapacity, type SlabBatch } from '../../entry-batch.ts'
+import type { SlabBatch } from '../../entry-batch.ts'
 import type { Run } from '../run.ts'
+import { maxBlockRows } from './column-format.ts'
 import { readTuples } from './tuple-buffer.ts'
 
 /** Estimate: below this, a loop is faster than the calls that copy arrays. */
 const minCopiedEntries = 96
 
-const positions = Int32Array.from({ length: batchCapacity }, (_, i) => i)
+const positions = Int32Array.from({ length: maxBlockRows }, (_, i) => i)
 
 export function addEntry(out: SlabBatch, run: Run, i: number): void {
   const columns = run.columns!

@@ -3,7 +3,7 @@ import type { StoredKind } from '../../engine.ts'
 import { columnKinds } from './fixed-values.ts'
 
 /** Format: the most entries of a column block. */
-export const maxBlockRows = 1024
+export const maxBlockRows = 4096
 
 export const header = {
   entries: 6,

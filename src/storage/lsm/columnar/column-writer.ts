@@ -179,10 +179,10 @@ function widthOf(range: number): number {
  * Returns the number of codes, or 0 as soon as more than half the rows have a string of their own.
  */
 function findCodes({ view, starts, ends }: Strings, nulls: Uint8Array | undefined, count: number): number {
-  const mask = slots.length - 1
+  const mask = Math.min(slots.length, 2 << (32 - Math.clz32(count))) - 1
   let size = 0
   let code = 0
-  slots.fill(-1)
+  slots.fill(-1, 0, mask + 1)
   owners[0] = 0
   for (let i = 0; i < count; i++) {
     const start = starts[i]

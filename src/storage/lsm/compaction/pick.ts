@@ -42,6 +42,14 @@ export interface LevelInput {
 
 export type Levels = readonly (readonly TableMeta[])[]
 
+/** Estimate: about the least that an entry takes in a compressed row block. */
+const minEntryBytes = 16
+
+/** The size that stands for the work of compacting entries. Column blocks can hold very many in few bytes. */
+export function workBytes(bytes: number, entries: number): number {
+  return Math.max(bytes, minEntryBytes * entries)
+}
+
 /** Bytes that a level may have before it is compacted into the next. */
 export function levelLimit(level: number, rules: PickRules): number {
   return rules.baseBytes * 10 ** (level - 1)
@@ -67,7 +75,7 @@ export function pickCompaction(levels: Levels, collected: Timestamp, rules: Pick
 function levelScore(levels: Levels, level: number, rules: PickRules): number {
   if (level === 0) return levels[0].length / rules.level0Tables
   let bytes = 0
-  for (const table of levels[level]) bytes += table.bytes
+  for (const table of levels[level]) bytes += workBytes(table.bytes, table.entries)
   return bytes / levelLimit(level, rules)
 }
 

@@ -13,6 +13,7 @@ import { compareKeys } from '../../key-order.ts'
 import type { LevelTable } from '../level-table.ts'
 import { boundView } from '../order.ts'
 import type { Piece } from './merge.ts'
+import { workBytes } from './pick.ts'
 
 /** Keys in [start, end). */
 export interface Slice {
@@ -34,7 +35,7 @@ export function cutSlices(tables: readonly LevelTable[], targetBytes: number): S
         group = { key: compareKeys(key, meta.start) < 0 ? meta.start : key, bytes: 0 }
         blocks.push(group)
       }
-      group.bytes += index.stored[block]
+      group.bytes += workBytes(index.stored[block], index.entries[block])
     }
   }
   blocks.sort((a, b) => compareKeys(a.key, b.key))

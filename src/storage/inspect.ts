@@ -15,7 +15,7 @@ import { checkFormat, logDirectory, storeDirectory } from './data-directory.ts'
 import { readKeyring } from './encryption/open-keyring.ts'
 import type { EngineName } from './engine-names.ts'
 import { compareKeys } from './key-order.ts'
-import { type Codec, codecs, decodeSection, tableCorrupted } from './lsm/codec.ts'
+import { type Codec, codecOfByte, decodeSection, tableCorrupted } from './lsm/codec.ts'
 import { foldEdits, readManifest, type TableChange } from './lsm/manifest.ts'
 import { BlockCache } from './lsm/sstable/block-cache.ts'
 import { openDecoded } from './lsm/sstable/open-block.ts'
@@ -180,7 +180,7 @@ async function verifyTable(file: TableFile): Promise<CodecCounts> {
   for (let block = 0; block < index.count; block++) {
     const stored = image.subarray(index.offset[block], index.offset[block] + index.stored[block])
     const run = openDecoded(decodeSection(stored, 0, file.path, file.number, index.offset[block]))
-    counts[codecs[stored[4]]] = (counts[codecs[stored[4]]] ?? 0) + 1
+    counts[codecOfByte(stored[4])] = (counts[codecOfByte(stored[4])] ?? 0) + 1
     for (let i = 0; i < run.count; i++) {
       const key = run.bytes.subarray(run.start[i], run.start[i] + run.keyLength(i))
       const order = lastKey === undefined ? -1 : compareKeys(lastKey, key)

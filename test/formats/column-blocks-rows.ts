@@ -3,7 +3,7 @@
 const columns = `timestamptz '2001-01-01Z' + g * interval '1 sec' as ts, g % 2 = 0 as flag, nullif(g % 300, 7)::int2 as small,
   g * 10000000000 as big, g * 4000000000000000 as huge, (g / 8.0)::float4 as single, sqrt(g)::float8 as double,
   case g when 150 then 'infinity' else date '2001-01-01' + g end as day, (g * 1.25)::numeric(12, 2) as price, g::numeric / 7 as ratio,
-  'kind ' || g % 5 as kind, nullif('row ' || g, 'row 9') as body`
+  'kind ' || g % 5 as kind, nullif(repeat('row ' || g, 20), repeat('row 9', 20)) as body`
 const rows = `select g as id, ${columns} from generate_series(1, 300) g`
 
 export const tables = [

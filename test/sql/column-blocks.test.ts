@@ -7,6 +7,7 @@ import pg from 'pg'
 import { END, formats, maxTimestamp, setKnobs, WAIT } from '../../src/base/index.ts'
 import { storageSpan } from '../../src/sql/execute/tables.ts'
 import type { LsmEngine } from '../../src/storage/index.ts'
+import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
 import { startOurs } from '../clients/server.ts'
 
 async function start(t: TestContext, threads = 1) {
@@ -119,6 +120,23 @@ test('bulk loads write column blocks, also into a table of the same transaction'
   )
   await sql('alter table created alter kind type int8')
   for (const table of ['copied', 'created']) assert.equal(await byColumn(table), 30_000, table)
+})
+
+test('a scan that bypasses the cache reads large strings from the right blocks', async (t) => {
+  t.mock.getter(BlockCache.prototype, 'budgetBytes', () => 1 << 18)
+  const { sql } = await start(t)
+  await sql(
+    'create table t (id int primary key, body text); insert into t select g, repeat(md5(g::text), 4) from generate_series(1, 40000) g',
+  )
+  await sql('update t set body = body where id % 500 = 0')
+  for (const order of ['asc', 'desc'])
+    for (const filter of ['true', 'id % 3000 = 0']) {
+      const bodies = `(select * from t where ${filter} order by id ${order} offset 0) t`
+      const counts = await sql(
+        `select count(*), count(*) filter (where body = repeat(md5(id::text), 4)) from ${bodies}`,
+      )
+      assert.deepEqual(counts, [filter === 'true' ? '40000|40000' : '13|13'])
+    }
 })
 
 test('changed rows leave their neighbours in columns, and merge with the writes of the transaction', async (t) => {

@@ -19,7 +19,7 @@ import {
 import { copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
 import type { Engine, Span } from '../engine.ts'
-import { codecs } from './codec.ts'
+import { codecOfByte } from './codec.ts'
 import { joinSegments } from './compaction/build.ts'
 import type { LsmSettings } from './lsm-options.ts'
 import type { Arenas } from './memtable/arenas.ts'
@@ -136,7 +136,7 @@ export class BulkLoad {
       if (!(await isVacant(engine, { start, end }))) return false
       this.#span = { start, end }
     }
-    for (const { codec } of blocks) set.noteCodec(codecs[codec])
+    for (const { codec } of blocks) set.noteCodec(codecOfByte(codec))
     const fits = ({ arena, ends, rawBytes: before }: Batch): boolean =>
       before + rawBytes <= settings.loadBytes && ends.at(-1)! + part.length <= arena.byteLength
     if (this.#batch !== undefined && !fits(this.#batch)) await this.#endBatch()

@@ -11,7 +11,7 @@ import { crc32 } from 'node:zlib'
 import { DbError } from '../../base/index.ts'
 import { putSafe } from '../../encoding/index.ts'
 import { type Codec, codecs } from '../codec-names.ts'
-import { stampBlock } from './sstable/open-block.ts'
+import { heapOffset, isColumnBlock } from './columnar/column-format.ts'
 import { zstdCompress, zstdDecompress } from './zstd.ts'
 
 export const sectionHeader = 16
@@ -19,7 +19,23 @@ export const sectionHeader = 16
 export const timestampFlag = 1
 export const timestampBytes = 8
 
+/** Format: set in the codec byte of a column block of which only the heap is compressed. */
+const heapFlag = 0x80
+
 export { type Codec, codecs }
+
+export interface DecodedBlock {
+  /** The block, or the part before its heap. A row block's are aligned to 8 if the section is, and may be written if it has a timestamp. */
+  readonly bytes: Uint8Array
+  /** Decompresses the heap of a column block. */
+  readonly heap?: (() => Uint8Array) | undefined
+  /** Replaces all of the block's own timestamps. */
+  readonly timestamp?: number | undefined
+}
+
+export function codecOfByte(byte: number): Codec {
+  return codecs[byte & ~heapFlag]
+}
 
 interface NativeCodec {
   compressSync(raw: Uint8Array): Buffer
@@ -55,7 +71,17 @@ export function tableCorrupted(path: string, offset: number, what: string): DbEr
 }
 
 /** The stored form of a section's raw bytes: the shorter one, when a codec is given. */
-export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; stored: Uint8Array } {
+export function encodeStored(raw: Uint8Array, wanted: Codec): { codec: number; stored: Uint8Array } {
+  const heapAt = wanted === 'none' ? 0 : heapOffset(raw)
+  // A scan then skips a large heap, unless it reads a column there.
+  const isSplit = heapAt > 0 && 3 * heapAt <= 2 * raw.length
+  const { codec, stored } = compress(isSplit ? raw.subarray(heapAt) : raw, wanted)
+  const byte = codecs.indexOf(codec)
+  if (!isSplit || codec === 'none') return { codec: byte, stored: isSplit ? raw : stored }
+  return { codec: byte | heapFlag, stored: Buffer.concat([raw.subarray(0, heapAt), stored]) }
+}
+
+function compress(raw: Uint8Array, codec: Codec): { codec: Codec; stored: Uint8Array } {
   if (codec === 'none' || raw.length < 128) return { codec: 'none', stored: raw }
   const buffer = Buffer.from(raw.buffer, raw.byteOffset, raw.length)
   const stored = codec !== 'zstd' ? nativeCodec(codec).compressSync(buffer) : zstdCompress(raw)
@@ -63,43 +89,77 @@ export function encodeStored(raw: Uint8Array, codec: Codec): { codec: Codec; sto
   return stored.length > raw.length - raw.length / 8 ? { codec: 'none', stored: raw } : { codec, stored }
 }
 
-/**
- * Checks the section that begins at `at` of `bytes` and gives its raw bytes: a view of them when they are stored
- * uncompressed, which is 8-byte aligned when `at` is. Throws data_corrupted with the path and the offset in the file.
- */
-export function decodeSection(bytes: Uint8Array, at: number, path: string, file: number, offset: number): Uint8Array {
+/** Checks the section that begins at `at`, and returns its stored bytes. Throws data_corrupted with the path and the offset in the file. */
+function checkSection(
+  bytes: Uint8Array,
+  view: DataView,
+  at: number,
+  path: string,
+  file: number,
+  offset: number,
+): Uint8Array {
   if (at + sectionHeader > bytes.length) throw tableCorrupted(path, offset, 'truncated section')
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const stored = view.getUint32(at + 8, true)
-  const end = at + sectionHeader + stored
+  const end = at + sectionHeader + view.getUint32(at + 8, true)
   if (end > bytes.length) throw tableCorrupted(path, offset, 'truncated section')
   if (view.getUint32(at, true) !== sectionChecksum(bytes, at, end, file, offset)) {
     throw tableCorrupted(path, offset, 'section checksum mismatch')
   }
-  const isStamped = (bytes[at + 5] & timestampFlag) !== 0
-  const body = bytes.subarray(bodyStart(bytes, at), end)
+  if (codecOfByte(bytes[at + 4]) === undefined) throw tableCorrupted(path, offset, `codec ${bytes[at + 4]} is unknown`)
+  return bytes.subarray(bodyStart(bytes, at), end)
+}
+
+/** Checks and decodes the section of a filter, an index or the properties. */
+export function decodeMetadata(bytes: Uint8Array, at: number, path: string, file: number, offset: number): Uint8Array {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const body = checkSection(bytes, view, at, path, file, offset)
+  const raw = decompress(body, codecOfByte(bytes[at + 4]), view.getUint32(at + 12, true))
+  if (raw.length !== view.getUint32(at + 12, true))
+    throw tableCorrupted(path, offset, 'decoded section has the wrong size')
+  return raw
+}
+
+/** Checks and decodes the section of a block. Uncompressed bytes come as a view. */
+export function decodeSection(bytes: Uint8Array, at: number, path: string, file: number, offset: number): DecodedBlock {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const body = checkSection(bytes, view, at, path, file, offset)
   const raw = view.getUint32(at + 12, true)
-  const codec = codecs[view.getUint8(at + 4)]
-  if (codec === undefined) throw tableCorrupted(path, offset, `codec ${view.getUint8(at + 4)} is unknown`)
-  // Stamping must not change the stored bytes.
-  const out = isStamped && codec === 'none' ? new Uint8Array(body) : decodeStored(body, codec, raw)
-  if (out.length !== raw) throw tableCorrupted(path, offset, 'decoded section has the wrong size')
-  if (isStamped) stampBlock(out, view.getFloat64(at + sectionHeader, true))
-  return out
+  const timestamp = (bytes[at + 5] & timestampFlag) === 0 ? undefined : view.getFloat64(at + sectionHeader, true)
+  const block = decodeStored(body, bytes[at + 4], raw, timestamp)
+  if (block.heap === undefined && block.bytes.length !== raw)
+    throw tableCorrupted(path, offset, 'decoded section has the wrong size')
+  return block
 }
 
 /** The offset of the block in the section at `at`. */
-export function bodyStart(bytes: Uint8Array, at: number): number {
+function bodyStart(bytes: Uint8Array, at: number): number {
   return at + sectionHeader + ((bytes[at + 5] & timestampFlag) === 0 ? 0 : timestampBytes)
 }
 
-export function isCompressed(bytes: Uint8Array, at: number): boolean {
-  return codecs[bytes[at + 4]] !== 'none'
+/** Whether the cache would keep a view of the section at `at`, instead of a decompressed or expanded copy. */
+export function isOpenedInPlace(bytes: Uint8Array, at: number): boolean {
+  return codecOfByte(bytes[at + 4]) === 'none' && !isColumnBlock(bytes, bodyStart(bytes, at))
 }
 
-export function decodeStored(body: Uint8Array, codec: Codec, rawBytes: number): Uint8Array {
-  if (codec === 'none') return body
-  const out = codec === 'zstd' ? zstdDecompress(body, rawBytes) : nativeCodec(codec).uncompressSync(body)
+export function decodeStored(body: Uint8Array, codecByte: number, rawBytes: number, timestamp?: number): DecodedBlock {
+  const codec = codecOfByte(codecByte)
+  if (codec !== 'none' && (codecByte & heapFlag) === 0)
+    return { bytes: decompress(body, codec, rawBytes), heap: undefined, timestamp }
+  const heapAt = heapOffset(body)
+  if (heapAt > 0) {
+    const heap = () => decompress(body.subarray(heapAt), codec, rawBytes - heapAt)
+    return { bytes: body.subarray(0, heapAt), heap, timestamp }
+  }
+  // Stamping must not change the stored bytes.
+  return {
+    bytes: timestamp === undefined || isColumnBlock(body) ? body : new Uint8Array(body),
+    heap: undefined,
+    timestamp,
+  }
+}
+
+function decompress(stored: Uint8Array, codec: Codec, rawBytes: number): Uint8Array {
+  if (codec === 'none') return stored
+  const out = codec === 'zstd' ? zstdDecompress(stored, rawBytes) : nativeCodec(codec).uncompressSync(stored)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)
 }

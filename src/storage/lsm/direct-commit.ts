@@ -5,7 +5,7 @@
 import { knobs, storageOfKey, successor, type Timestamp } from '../../base/index.ts'
 import type { Span } from '../engine.ts'
 import type { LoadHost } from './bulk-load.ts'
-import { codecs } from './codec.ts'
+import { codecOfByte } from './codec.ts'
 import { buildTable, joinSegments } from './compaction/build.ts'
 import { codecOf } from './lsm-options.ts'
 import type { TableImage } from './sstable/table-builder.ts'
@@ -81,7 +81,7 @@ async function batchesOf({ io, set, settings }: Host, segments: readonly Uint8Ar
   const batches: Batch[] = []
   for (const segment of segments) {
     const { blocks, lastKey, rawBytes } = decodeSegment(segment)
-    for (const { codec } of blocks) set.noteCodec(codecs[codec])
+    for (const { codec } of blocks) set.noteCodec(codecOfByte(codec))
     const span = { start: new Uint8Array(blocks[0].firstKey), end: successor(lastKey) }
     const last = batches.at(-1)
     const isNext = last !== undefined && storageOfKey(last.span.start) === storageOfKey(lastKey)

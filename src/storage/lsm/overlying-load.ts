@@ -6,7 +6,7 @@ import { DbError, knobs, largeValueMark, probe, type Timestamp } from '../../bas
 import { copyOf } from '../../encoding/index.ts'
 import type { Span } from '../engine.ts'
 import type { LoadHost } from './bulk-load.ts'
-import { codecs } from './codec.ts'
+import { codecOfByte } from './codec.ts'
 import { joinSegments } from './compaction/build.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LsmSettings } from './lsm-options.ts'
@@ -55,7 +55,7 @@ export class OverlyingLoad {
       (this.#ends.at(-1)! + part.length > this.#arena.byteLength ||
         this.#size.bytes + rawBytes > settings.memtableBytes)
     const left = isFull ? await this.#endTable(true) : []
-    for (const { codec } of blocks) set.noteCodec(codecs[codec])
+    for (const { codec } of blocks) set.noteCodec(codecOfByte(codec))
     const at = this.#ends.at(-1) ?? 0
     new Uint8Array((this.#arena ??= arenas.take(part.length))).set(part, at)
     this.#ends.push(at + part.length)

@@ -20,6 +20,7 @@ export const header = {
   longestEntry: 40,
   keysAt: 44,
   flags: 48,
+  heapAt: 52,
 } as const
 
 export const flags = { marks: 1, timestamps: 2, tails: 4 } as const
@@ -56,6 +57,12 @@ export const powersOfTen = Float64Array.from({ length: 16 }, (_, i) => 10 ** i)
 
 export function alignTo(offset: number, width: number): number {
   return (offset + width - 1) & -width
+}
+
+/** Returns the offset of a block's heap, which holds the strings of its large columns, or 0. */
+export function heapOffset(raw: Uint8Array): number {
+  const at = header.heapAt
+  return isColumnBlock(raw) ? raw[at] | (raw[at + 1] << 8) | (raw[at + 2] << 16) | (raw[at + 3] << 24) : 0
 }
 
 /** A row block begins with its entry count, and a legacy columnar block has its own in the next two bytes. */

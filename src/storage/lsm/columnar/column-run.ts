@@ -7,10 +7,12 @@
  */
 import { getOrInsert, knobs } from '../../../base/index.ts'
 import type { StringColumn } from '../../column-block.ts'
+import type { DecodedBlock } from '../codec.ts'
 import { keyLengthMask, Run } from '../run.ts'
 import { alignTo, descriptors, flags, header, maxBlockRows } from './column-format.ts'
 import { decodeNumbers } from './number-codec.ts'
 import { StoredColumns } from './stored-columns.ts'
+import { TupleBuffer } from './tuple-buffer.ts'
 import { copySlackBytes, copyString } from './tuple-writer.ts'
 
 /** The offsets of an expanded block's parts. An omitted array has 0. */
@@ -30,16 +32,19 @@ const summary = { prefix: 0, liveCount: 2, isEvenlySpaced: 4, bytes: 8 } as cons
 /** Estimate: the objects of an opened column. */
 const columnObjectBytes = 160
 
+/** Holds the blocks that long scans expand without their heaps. */
+const scanned = new TupleBuffer()
 const numbers = new Float64Array(maxBlockRows)
 /** The directories of blocks whose keys have one length, which is below 256. */
 const evenKeys = new Map<number, { start: Int32Array; end: Int32Array; info: Uint16Array }>()
 /** The timestamps of blocks that have only one, as all blocks of a bulk load do. */
 const evenTimestamps = new Map<number, Float64Array>()
 
-function partsOf(view: DataView): Parts {
+/** @param storedBytes the part of the stored block that is there */
+function partsOf(view: DataView, storedBytes: number): Parts {
   const count = view.getUint16(header.entries, true)
   const has = view.getUint8(header.flags)
-  let end = view.getInt32(header.storedBytes, true) + view.getInt32(header.unpackedBytes, true)
+  let end = storedBytes + view.getInt32(header.unpackedBytes, true)
   const take = (bytes: number, isNeeded = 1): number => {
     if (isNeeded === 0) return 0
     const at = end
@@ -62,18 +67,20 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-/** Sets the timestamp of a stored block whose entries all have the same. */
-export function stampColumns(stored: Uint8Array, timestamp: number): void {
-  viewOf(stored).setFloat64(header.newest, timestamp, true)
-}
-
-/** Returns the expanded block, in memory of its own. */
-export function expandColumns(stored: Uint8Array): Uint8Array {
-  const parts = partsOf(viewOf(stored))
-  const bytes = Buffer.allocUnsafeSlow(parts.end)
+/**
+ * Expands a block into memory of its own, and opens it.
+ * @param defersHeap for a block that no cache holds: its heap is decompressed when it is first needed
+ */
+export function expandColumns({ bytes: stored, heap, timestamp }: DecodedBlock, defersHeap: boolean): Run {
+  const isDeferred = defersHeap && heap !== undefined
+  const storedView = viewOf(stored)
+  const parts = partsOf(storedView, isDeferred ? stored.length : storedView.getInt32(header.storedBytes, true))
+  const bytes = isDeferred ? scanned.take(parts.end) : Buffer.allocUnsafeSlow(parts.end)
   bytes.set(stored)
+  if (heap !== undefined && !isDeferred) bytes.set(heap(), stored.length)
   const view = viewOf(bytes)
-  const run = runOver(bytes, view, parts)
+  if (timestamp !== undefined) view.setFloat64(header.newest, timestamp, true)
+  const run = runOver(bytes, view, parts, isDeferred ? heap : undefined)
   const { count, info } = run
   const headBytes = view.getUint8(header.headBytes)
   const head = view.getInt32(header.keysAt, true)
@@ -91,7 +98,7 @@ export function expandColumns(stored: Uint8Array): Uint8Array {
   }
   if (parts.live !== 0) {
     readStream(numbers)
-    const live = new Uint16Array(bytes.buffer, parts.live, count)
+    const live = new Uint16Array(bytes.buffer, bytes.byteOffset + parts.live, count)
     view.setUint16(parts.summary + summary.liveCount, addMarks(info, live), true)
   }
   if (parts.timestamps !== 0) readStream(run.timestamp)
@@ -103,14 +110,17 @@ export function expandColumns(stored: Uint8Array): Uint8Array {
   run.setWords(run.words, parts.starts === 0 ? headBytes : 0)
   view.setUint16(parts.summary + summary.prefix, run.prefix, true)
   view.setUint8(parts.summary + summary.isEvenlySpaced, run.isEvenlySpaced ? 1 : 0)
-  return bytes
+  return finish(run, bytes, view, parts)
 }
 
-/** Opens the result of `expandColumns`, or a copy of it that is aligned to 8. */
+/** Opens a copy of an expanded block. It must be aligned to 8. */
 export function openColumns(bytes: Uint8Array): Run {
   const view = viewOf(bytes)
-  const parts = partsOf(view)
-  const run = runOver(bytes, view, parts)
+  const parts = partsOf(view, view.getInt32(header.storedBytes, true))
+  return finish(runOver(bytes, view, parts), bytes, view, parts)
+}
+
+function finish(run: Run, bytes: Uint8Array, view: DataView, parts: Parts): Run {
   const columns = run.columns!
   run.prefix = view.getUint16(parts.summary + summary.prefix, true)
   run.isEvenlySpaced = view.getUint8(parts.summary + summary.isEvenlySpaced) === 1
@@ -130,7 +140,7 @@ export function openColumns(bytes: Uint8Array): Run {
 }
 
 /** The run's `valueEnd` has the ends of the keys. Its arrays may be longer than its count. */
-function runOver(bytes: Uint8Array, view: DataView, parts: Parts): Run {
+function runOver(bytes: Uint8Array, view: DataView, parts: Parts, heap?: () => Uint8Array): Run {
   const { buffer, byteOffset } = bytes
   const count = view.getUint16(header.entries, true)
   const even = parts.starts === 0 ? evenDirectory(view.getUint8(header.headBytes)) : undefined
@@ -145,7 +155,7 @@ function runOver(bytes: Uint8Array, view: DataView, parts: Parts): Run {
     parts.timestamps === 0 ? numbers : new Float64Array(buffer, byteOffset + parts.timestamps, count),
   )
   run.words = new Uint32Array(buffer, byteOffset + parts.words, count)
-  run.columns = new StoredColumns(bytes, view, run)
+  run.columns = new StoredColumns(bytes, view, run, heap)
   return run
 }
 

@@ -1,6 +1,6 @@
 /** Writes the columns of one column block: numbers as a base and offsets of 1, 2, 4 or 8 bytes, and strings with or without a dictionary. */
 import { ByteWriter, copyWords, type Words } from '../../../encoding/index.ts'
-import { alignTo, columnEncodings, descriptorBytes, descriptors, field, maxBlockRows } from './column-format.ts'
+import { alignTo, columnEncodings, descriptorBytes, descriptors, field, header, maxBlockRows } from './column-format.ts'
 import { encodeNumbers } from './number-codec.ts'
 
 /** String i is `bytes[starts[i] .. ends[i])`. */
@@ -8,6 +8,9 @@ export interface Strings extends Words {
   readonly starts: Int32Array
   readonly ends: Int32Array
 }
+
+/** Estimate: a scan gains nothing by skipping a column whose strings have fewer bytes. */
+const minHeapColumnBytes = 2048
 
 const slots = new Int16Array(2 * maxBlockRows)
 /** By code: the first row that has the string. */
@@ -17,6 +20,9 @@ const integers = new Float64Array(maxBlockRows + 1)
 
 export class ColumnWriter {
   readonly out = new ByteWriter(64 * 1024)
+  readonly #heap = new ByteWriter(64 * 1024)
+  /** The descriptors of the columns whose strings are there. */
+  #heapColumns: number[] = []
   #count = 0
   /** Whether arrays are stored as number streams. A reader unpacks them after the stored bytes. */
   #packs = false
@@ -31,6 +37,8 @@ export class ColumnWriter {
     // An offset of 0 means that there is no array.
     this.#unpackedBytes = packs ? 8 : 0
     this.#descriptorsEnd = descriptors.columns + columns * descriptorBytes
+    this.#heap.reset()
+    this.#heapColumns = []
     out.reset()
     out.reserve(this.#descriptorsEnd)
     out.buffer.fill(0, 0, (out.length = this.#descriptorsEnd))
@@ -39,9 +47,8 @@ export class ColumnWriter {
   /** Pads the block, and returns the size of its unpacked arrays. */
   finish(): number {
     const { out } = this
-    // Readers load whole words beyond the end of a stream or a string.
-    out.i64(0)
-    this.#align(8)
+    this.#pad()
+    if (this.#heap.length > 0) this.#appendHeap()
     const { view } = out.slab
     for (let at = descriptors.stamps; this.#packs && at < this.#descriptorsEnd; at += descriptorBytes) {
       const hasBounds = view.getUint8(at + field.encoding) !== columnEncodings.numbers
@@ -51,6 +58,26 @@ export class ColumnWriter {
       }
     }
     return alignTo(this.#unpackedBytes, 8)
+  }
+
+  /** Readers load whole words beyond the end of a stream or a string. */
+  #pad(): void {
+    this.out.i64(0)
+    this.#align(8)
+  }
+
+  #appendHeap(): void {
+    const { out } = this
+    const { view } = out.slab
+    view.setUint32(header.heapAt, out.length, true)
+    for (const descriptor of this.#heapColumns)
+      view.setUint32(
+        descriptor + field.stringsAt,
+        view.getUint32(descriptor + field.stringsAt, true) + out.length,
+        true,
+      )
+    out.raw(this.#heap.bytes)
+    this.#pad()
   }
 
   /** Call it before the column's values are written. */
@@ -96,20 +123,24 @@ export class ColumnWriter {
     for (let s = 0; s < size; s++) integers[s + 1] = total += ends[rows[s]] - starts[rows[s]]
     const boundsWidth = Math.max(2, widthOf(total))
     this.#array(descriptor, field.boundsAt, integers, size + 1, boundsWidth, 0)
-    out.reserve(total)
-    const { slab } = out
-    slab.view.setUint8(descriptor + field.encoding, distinct > 0 ? columnEncodings.dictionary : columnEncodings.strings)
-    slab.view.setUint8(descriptor + field.width, width)
-    slab.view.setUint32(descriptor + field.stringsAt, out.length, true)
-    slab.view.setUint16(descriptor + field.size, size, true)
-    slab.view.setUint8(descriptor + field.boundsWidth, boundsWidth)
-    let at = out.length
+    const isLarge = total >= minHeapColumnBytes && descriptor >= descriptors.columns && !this.#packs
+    if (isLarge) this.#heapColumns.push(descriptor)
+    const to = isLarge ? this.#heap : out
+    to.reserve(total)
+    const { view } = out.slab
+    view.setUint8(descriptor + field.encoding, distinct > 0 ? columnEncodings.dictionary : columnEncodings.strings)
+    view.setUint8(descriptor + field.width, width)
+    view.setUint32(descriptor + field.stringsAt, to.length, true)
+    view.setUint16(descriptor + field.size, size, true)
+    view.setUint8(descriptor + field.boundsWidth, boundsWidth)
+    const { slab } = to
+    let at = to.length
     for (let s = 0; s < size; s++) {
       const row = rows[s]
       copyWords(strings, starts[row], ends[row], slab, at)
       at += ends[row] - starts[row]
     }
-    out.length = at
+    to.length = at
   }
 
   /** Appends a number stream after its length. */

@@ -92,7 +92,7 @@ for (const seed of process.env.LATTICE_SEED === undefined ? ['1', '2', '3'] : [p
         const from = random.pick([0, random.below(keyCount)])
         const span = { start: keyOf(from), end: keyOf(from + random.pick([keyCount, random.below(200)])) }
         const snapshot = random.pick([at, random.between(collected, at)])
-        const options = { reverse: random.chance(0.3), deletions: random.chance(0.2) }
+        const options = { reverse: random.chance(0.3), deletions: random.chance(0.2), fillCache: random.chance(0.5) }
         const [entries, byColumn] = await read(
           engine.cursor(span, snapshot, options),
           () => random.chance(0.8),

@@ -1,6 +1,6 @@
 /** Round trips of the number codecs and of whole column blocks. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import fc from 'fast-check'
 import {
   ByteWriter,
@@ -12,9 +12,10 @@ import {
   writeShortNumeric,
 } from '../../../encoding/index.ts'
 import type { StoredKind } from '../../engine.ts'
+import { decodeStored, encodeStored } from '../codec.ts'
 import { deletionBit, type Run, sameKeyBit } from '../run.ts'
 import { BlockBuilder, blockEntries } from '../sstable/block.ts'
-import { openDecoded } from '../sstable/open-block.ts'
+import { openDecoded, openForScan } from '../sstable/open-block.ts'
 import { encodeColumns } from './column-encoder.ts'
 import { decodeNumbers, encodeNumbers, maxColumnarEntries, numberCodecs } from './number-codec.ts'
 
@@ -138,7 +139,10 @@ function blockOf(kinds: readonly StoredKind[], entries: readonly Entry[], damage
 /** Encodes the rows, and checks that every entry comes back. */
 function byColumn(rows: Run, kinds: readonly StoredKind[], isTimeSeries: boolean): Run {
   const stored = Uint8Array.from(encodeColumns(rows, { layouts: [kinds, kinds], isTimeSeries }))
-  const run = openDecoded(stored)
+  const section = encodeStored(stored, rows.count % 3 === 0 ? 'none' : 'lz4')
+  const open = () =>
+    (rows.count % 2 === 0 ? openForScan : openDecoded)(decodeStored(section.stored, section.codec, stored.length))
+  const run = open()
   assert.equal(run.count, rows.count)
   for (let i = 0; i < rows.count; i++) {
     const { slab, start, end } = run.columns!.entry(i)
@@ -148,7 +152,7 @@ function byColumn(rows: Run, kinds: readonly StoredKind[], isTimeSeries: boolean
       `entry ${i}`,
     )
   }
-  return openDecoded(stored)
+  return open()
 }
 
 const columns = fc
@@ -253,6 +257,25 @@ test('values take the fewest bytes that address them by position', () => {
     )
   }
   assert.ok(packed.stored.length < 0.6 * plain.stored.length)
+})
+
+test('a scan decompresses the large strings of a block only if it reads them', () => {
+  const kinds: StoredKind[] = ['timestamp', 'bytes', 'bytes']
+  const rowOf = (i: number) => [Buffer.from(`kind ${i % 3}`), Buffer.from(`${i} `.repeat(30))]
+  const rows = blockOf(
+    kinds,
+    Array.from({ length: 300 }, (_, i) => ({ tail: new Uint8Array(0), mark: 0, row: rowOf(i) })),
+  )
+  const raw = encodeColumns(rows, { layouts: [kinds], isTimeSeries: false })
+  const { codec, stored } = encodeStored(raw, 'lz4')
+  const block = decodeStored(stored, codec, raw.length)
+  const heap = mock.fn(block.heap!)
+  const run = openForScan({ ...block, heap })
+  for (const position of [0, 1]) run.columns!.column(position)
+  assert.equal(heap.mock.callCount(), 0)
+  for (const position of [2, 1, 0]) checkValue(run, 299, kinds, position)
+  assert.equal(heap.mock.callCount(), 1)
+  assert.ok(stored.length < raw.length / 2)
 })
 
 test('a numeric is taken as an integer only if that restores its bytes', () => {

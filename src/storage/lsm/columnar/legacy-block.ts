@@ -2,7 +2,7 @@
 import { ByteReader, type ColumnKind, copyBytes, RowLayout } from '../../../encoding/index.ts'
 import { deletionBit } from '../run.ts'
 import { columnKinds, encodings, keyTailAt, keyTimeAt, readFixed, tailParts, writeFixed } from './fixed-values.ts'
-import { decodeNumbers, maxColumnarEntries, setBase } from './number-codec.ts'
+import { decodeNumbers, maxColumnarEntries } from './number-codec.ts'
 
 /** The numbers of the streams. Each column has two after these: its NULL flags and its values. */
 const marksStream = 0
@@ -10,8 +10,8 @@ const timestampStream = 1
 const timeStream = 2
 const tailStream = 3
 const firstColumnStream = 4
-/** The offset of the block's newest timestamp. */
-const newestAt = 9
+/** Format: the offset of the layout id. */
+const layoutAt = 17
 
 const values = new Float64Array(maxColumnarEntries)
 const lengths = new Float64Array(maxColumnarEntries)
@@ -59,7 +59,7 @@ export class LegacyBlock {
     const from = new ByteReader(raw, 4)
     this.count = from.u16()
     this.#live = from.u16()
-    from.at = newestAt + 8
+    from.at = layoutAt
     this.layout = from.u16()
     for (let left = from.varint(); left > 0; left--) this.#kinds.push(columnKinds[from.u8()])
     for (let edge = 0; edge < 2; edge++) {
@@ -71,12 +71,6 @@ export class LegacyBlock {
       this.#streams.push(from.at)
       from.at += length
     }
-  }
-
-  /** Its timestamps must all be 0. Call it before anything else. */
-  stamp(timestamp: number): void {
-    this.view.setFloat64(newestAt, timestamp)
-    setBase(this.view, this.#streams[timestampStream], timestamp)
   }
 
   rows(): Uint8Array {

@@ -62,11 +62,6 @@ export function decodeNumbers(view: DataView, at: number, count: number, single:
   if (single) for (let i = 0; i < count; i++) into[i] = Math.fround(into[i])
 }
 
-/** Turns the stream at `at`, whose values are all 0, into one whose values are all `base`. */
-export function setBase(view: DataView, at: number, base: number): void {
-  view.setFloat64(at + 2, base)
-}
-
 /** Fills `integers` with the values times the least power of ten that gives them back. Returns its exponent, or -1. */
 function scaleToIntegers(values: Float64Array, count: number, single: boolean): number {
   for (let scale = 0; scale < powersOfTen.length; scale++) {

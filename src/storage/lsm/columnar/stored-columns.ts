@@ -23,7 +23,7 @@ const scratch = new TupleBuffer()
 const result = { slab: scratch.slab, start: 0, end: 0 }
 
 export class StoredColumns implements ColumnBlock {
-  readonly #view: DataView
+  #view: DataView
   readonly #columnCount: number
   readonly #stamps: NumberColumn | undefined
   /** Set by the first tuple that is rebuilt, which also unpacks all columns. */
@@ -35,12 +35,18 @@ export class StoredColumns implements ColumnBlock {
   readonly exceptions: Uint8Array | undefined
   /** The entries that are neither tombstones nor older versions. Undefined if that is all of them. */
   live: Uint16Array | undefined = undefined
-  readonly #slab: Slab
+  #slab: Slab
+  /** Set while the block lacks its heap. */
+  #heap: (() => Uint8Array) | undefined
   readonly #run: Run
   #columns: (NumberColumn | StringColumn | undefined)[] | undefined
 
-  /** @param run has the keys, which must be in place before a column is read */
-  constructor(bytes: Uint8Array, view: DataView, run: Run) {
+  /**
+   * @param run has the keys, which must be in place before a column is read
+   * @param heap returns the block's heap, if `bytes` has only the part before it
+   */
+  constructor(bytes: Uint8Array, view: DataView, run: Run, heap?: () => Uint8Array) {
+    this.#heap = heap
     this.#view = view
     this.#columnCount = view.getUint16(header.columns, true)
     this.layout = view.getUint16(header.layout, true)
@@ -89,8 +95,14 @@ export class StoredColumns implements ColumnBlock {
     return kinds
   }
 
+  /** The expanded block, for `openColumns`. It must have been expanded with its heap. */
+  get expanded(): Uint8Array {
+    return this.#slab.bytes
+  }
+
   /** The block as an SSTable has it, before compression. */
   get stored(): Uint8Array {
+    if (this.#heap !== undefined) this.#addHeap()
     return this.#slab.bytes.subarray(0, this.#view.getUint32(header.storedBytes, true))
   }
 
@@ -126,7 +138,8 @@ export class StoredColumns implements ColumnBlock {
   writeValue(row: number, to: Slab, start: number): number {
     if (this.exceptions !== undefined && this.exceptions[row] !== 0)
       return writeString(this.#slab, descriptors.exceptions, row, to, start)
-    const end = (this.#writer ?? this.#prepareWriter())(this.#slab, row, to, start)
+    const writer = this.#writer ?? this.#prepareWriter()
+    const end = writer(this.#slab, row, to, start)
     to.view.setUint16(start, this.layout)
     const stamps = this.#stamps
     const stamp = stamps === undefined ? 0 : stamps.base + (stamps.values === undefined ? 0 : stamps.values[row])
@@ -138,6 +151,7 @@ export class StoredColumns implements ColumnBlock {
   /** Returns the views of the column with this descriptor. */
   open(descriptor: number): NumberColumn | StringColumn {
     if (this.#isPacked()) this.#unpack(descriptor)
+    if (this.#heap !== undefined && this.#isInHeap(descriptor)) this.#addHeap()
     const view = this.#view
     const { count } = this.#run
     const width = view.getUint8(descriptor + field.width)
@@ -176,7 +190,25 @@ export class StoredColumns implements ColumnBlock {
     return new Float64Array(buffer, byteOffset + offset, count)
   }
 
+  #isInHeap(descriptor: number): boolean {
+    const view = this.#view
+    if (view.getUint8(descriptor + field.encoding) === columnEncodings.numbers) return false
+    return view.getInt32(descriptor + field.stringsAt, true) >= view.getInt32(header.heapAt, true)
+  }
+
+  /** Continues with a whole copy of the stored block. The views of the first copy stay valid. */
+  #addHeap(): void {
+    const heapAt = this.#view.getInt32(header.heapAt, true)
+    const bytes = Buffer.allocUnsafeSlow(this.#view.getInt32(header.storedBytes, true))
+    bytes.set(this.#slab.bytes.subarray(0, heapAt))
+    bytes.set(this.#heap!(), heapAt)
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#slab = { bytes, view: this.#view, columns: undefined }
+    this.#heap = undefined
+  }
+
   #prepareWriter(): TupleWriter {
+    if (this.#heap !== undefined) this.#addHeap()
     for (let position = 0; this.#isPacked() && position < this.#columnCount; position++)
       if (this.#columns?.[position] === undefined) this.#unpack(descriptors.columns + position * descriptorBytes)
     return (this.#writer = tupleWriter(this.#kinds()))

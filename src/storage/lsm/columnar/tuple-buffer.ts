@@ -16,6 +16,12 @@ export class TupleBuffer {
     this.slab = newSlab(Math.max(slabBytes, 2 * bytes))
     this.at = 0
   }
+
+  /** Returns a part that nothing else is written to. @param bytes a multiple of 8, which keeps the parts aligned */
+  take(bytes: number): Uint8Array {
+    this.reserve(bytes)
+    return this.slab.bytes.subarray(this.at, (this.at += bytes))
+  }
 }
 
 function newSlab(size: number): Slab {

@@ -17,15 +17,7 @@ import {
 } from '../../../base/index.ts'
 import { copyOf, putSafe } from '../../../encoding/index.ts'
 import type { TableFormat, TableShape } from '../../engine.ts'
-import {
-  type Codec,
-  codecs,
-  encodeStored,
-  sectionChecksum,
-  sectionHeader,
-  timestampBytes,
-  timestampFlag,
-} from '../codec.ts'
+import { type Codec, encodeStored, sectionChecksum, sectionHeader, timestampBytes, timestampFlag } from '../codec.ts'
 import { BlockSizer } from '../columnar/block-sizer.ts'
 import { addAllToFilter, filterBytes, hashKey } from '../hash.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
@@ -328,8 +320,7 @@ export class TableBuilder {
 
   /** Appends a section and returns its offset. */
   #section(raw: Uint8Array, wanted: Codec): number {
-    const { codec, stored } = encodeStored(raw, wanted)
-    return this.#storedSection({ codec: codecs.indexOf(codec), rawBytes: raw.length, stored })
+    return this.#storedSection({ ...encodeStored(raw, wanted), rawBytes: raw.length })
   }
 
   /** @param timestamp replaces the block's own when it is read */

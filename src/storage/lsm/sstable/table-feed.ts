@@ -43,7 +43,17 @@ export class TableFeed implements Feed {
   #fillCache: boolean
   #cachedBytes = 0
   /** The last blocks read, when they bypass the cache. */
-  #uncached: { readonly table: LevelTable; readonly first: number; readonly runs: readonly Run[] } | undefined
+  #uncached:
+    | {
+        readonly table: LevelTable
+        readonly first: number
+        readonly runs: readonly Run[]
+        readonly buffer: Buffer | undefined
+      }
+    | undefined
+
+  /** The memory of the read before it. Its blocks are in no valid batch once the feed waits again, so the next read takes it. */
+  #spare: Buffer | undefined
 
   constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true) {
     this.#fillCache = fillCache
@@ -63,7 +73,7 @@ export class TableFeed implements Feed {
   detach(): void {
     this.run = noRun
     this.#tables = noTables
-    this.#loaded = this.#uncached = undefined
+    this.#loaded = this.#uncached = this.#spare = undefined
   }
 
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
@@ -184,7 +194,19 @@ export class TableFeed implements Feed {
       this.#loaded = await table.file.load(first, count, block)
       this.#cachedBytes += count * this.#loaded.size
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
-    } else this.#uncached = { table, first, runs: await table.file.loadUncached(first, count, block) }
+    } else await this.#readUncached(table, first, count, block)
+  }
+
+  async #readUncached(table: LevelTable, first: number, count: number, wanted: number): Promise<void> {
+    let buffer = this.#spare
+    this.#spare = undefined
+    const runs = await table.file.loadUncached(first, count, wanted, (length) => {
+      if (buffer === undefined || buffer.length < length) buffer = Buffer.allocUnsafeSlow(length + (length >> 3))
+      return buffer.subarray(0, length)
+    })
+    // A reverse scan may hold a version of any earlier block.
+    if (!this.#backwards) this.#spare = this.#uncached?.buffer
+    this.#uncached = { table, first, runs, buffer }
   }
 
   /** Most scans end in their first block or the next, and need no read-ahead. */

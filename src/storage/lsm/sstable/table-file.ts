@@ -12,16 +12,15 @@ import { getSafe } from '../../../encoding/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import { ColdFile } from '../../cold/cold-file.ts'
 import type { SharedTable } from '../../engine-view.ts'
-import { bodyStart, decodeSection, isCompressed, tableCorrupted } from '../codec.ts'
-import { isColumnBlock } from '../columnar/column-format.ts'
+import { type DecodedBlock, decodeMetadata, decodeSection, isOpenedInPlace, tableCorrupted } from '../codec.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord } from '../order.ts'
 import { keyLengthMask, type Run } from '../run.ts'
-import { blockForScan, openBlock } from './block.ts'
+import { openBlock } from './block.ts'
 import type { BlockCache } from './block-cache.ts'
 import { type BlockSection, blockSections } from './block-sections.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
-import { expandBlock, openDecoded, openExpanded } from './open-block.ts'
+import { expandBlock, openDecoded, openExpanded, openForScan } from './open-block.ts'
 import { footerBytes, tableMagic, tableVersions } from './table-builder.ts'
 import type { TableStorage } from './table-storage.ts'
 
@@ -249,7 +248,7 @@ export class TableFile {
       const raw = this.#cache.shared?.get(this.number, index)
       if (raw === undefined) this.#cache.misses++
       else this.#cache.hits++
-      return raw && this.#keep(index, raw)
+      return raw && this.#keep(index, openExpanded(raw))
     }
     this.#cache.hits++
     if (!run.used) run.used = true
@@ -301,16 +300,19 @@ export class TableFile {
     }
   }
 
-  /** Reads up to `count` blocks with one read, without adding them to the cache. Throws data_corrupted for `wanted`. */
-  async loadUncached(first: number, count: number, wanted = first): Promise<Run[]> {
+  /**
+   * Reads up to `count` blocks with one read, without adding them to the cache. Throws data_corrupted for `wanted`.
+   * @param room returns the memory to read into. The heaps of column blocks stay there until they are first used
+   */
+  async loadUncached(first: number, count: number, wanted = first, room = allocate): Promise<Run[]> {
     const { offset, stored } = this.index
     const end = Math.min(first + count, this.index.count)
-    const bytes = await this.readStored(first, end)
+    const bytes = await this.readStored(first, end, room)
     const runs: Run[] = []
     for (let i = first; i < end; i++) {
       const section = sectionOf(bytes, offset[i] - offset[first], stored[i])
       const raw = i === wanted ? this.#decode(i, section) : this.#tryDecode(i, section)
-      if (raw !== undefined) runs[i - first] = openDecoded(raw, blockForScan)
+      if (raw !== undefined) runs[i - first] = openForScan(raw)
     }
     return runs
   }
@@ -350,7 +352,7 @@ export class TableFile {
     })
   }
 
-  #decode(block: number, section: Uint8Array): Uint8Array {
+  #decode(block: number, section: Uint8Array): DecodedBlock {
     try {
       return decodeSection(section, 0, this.path, this.number, this.index.offset[block])
     } catch (error) {
@@ -360,7 +362,7 @@ export class TableFile {
   }
 
   /** For read-ahead, which must not fail on a block that nobody asked for. */
-  #tryDecode(block: number, section: Uint8Array): Uint8Array | undefined {
+  #tryDecode(block: number, section: Uint8Array): DecodedBlock | undefined {
     try {
       return this.#decode(block, section)
     } catch (error) {
@@ -418,27 +420,27 @@ export class TableFile {
     return this.#open(wanted, this.#decode(wanted, own))
   }
 
-  #open(index: number, raw: Uint8Array): Run {
+  #open(index: number, raw: DecodedBlock): Run {
     const { bytes, keyStart, count } = this.index
     // A chunk is read once. The last one's block is also where searches for absent rows end.
     const next = index + 1
     if (
-      raw.length > scratch.length &&
+      raw.bytes.length > scratch.length &&
       next < count &&
       isChunkKey(bytes, keyStart[next], keyStart[next + 1] - keyStart[next])
     )
       return openDecoded(raw)
     const { shared } = this.#cache
-    const known = shared?.get(this.number, index)
-    if (known !== undefined) return this.#keep(index, known)
+    if (shared === undefined) return this.#keep(index, openDecoded(raw))
+    const known = shared.get(this.number, index)
+    if (known !== undefined) return this.#keep(index, openExpanded(known))
     const expanded = expandBlock(raw)
-    return this.#keep(index, shared?.put(this.number, index, expanded) ?? expanded)
+    return this.#keep(index, openExpanded(shared.put(this.number, index, expanded) ?? expanded))
   }
 
   /** A block that is not shared has memory of its own, so that blocks can leave one by one. */
-  #keep(index: number, raw: Uint8Array): Run {
-    const run = openExpanded(raw)
-    if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index, this.#cache.shared && raw.buffer)
+  #keep(index: number, run: Run): Run {
+    if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index, this.#cache.shared && run.bytes.buffer)
     return run
   }
 }
@@ -449,8 +451,7 @@ function isCorruption(error: unknown): boolean {
 
 /** Returns a section of a larger read, such that its decoded block does not hold on to the others. */
 function sectionOf(bytes: Uint8Array, at: number, length: number): Uint8Array {
-  // Expanding a column block copies it.
-  if (isCompressed(bytes, at) || isColumnBlock(bytes, bodyStart(bytes, at))) return bytes.subarray(at, at + length)
+  if (!isOpenedInPlace(bytes, at)) return bytes.subarray(at, at + length)
   const own = Buffer.allocUnsafeSlow(length)
   own.set(bytes.subarray(at, at + length))
   return own
@@ -493,7 +494,7 @@ async function countKeys(table: TableFile): Promise<KeyCounts | undefined> {
       continue
     }
     const run = openBlock(
-      decodeSection(await table.readStored(block, block + 1), 0, table.path, table.number, offset[block]),
+      decodeSection(await table.readStored(block, block + 1), 0, table.path, table.number, offset[block]).bytes,
     )
     for (let i = 0; i < run.count; i++)
       if (run.info[i] <= keyLengthMask) counts.add(run.view, run.start[i], run.info[i], 1)
@@ -519,7 +520,7 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   }
   const tail = Buffer.allocUnsafeSlow(at - filterAt)
   await file.read(tail, 0, tail.length, filterAt)
-  const section = (offset: number) => decodeSection(tail, offset - filterAt, path, number, offset)
+  const section = (offset: number) => decodeMetadata(tail, offset - filterAt, path, number, offset)
   const properties = section(propertiesAt)
   const propertiesView = new DataView(properties.buffer, properties.byteOffset, properties.byteLength)
   const lastKey = Uint8Array.prototype.slice.call(properties, 60, 60 + propertiesView.getUint32(56, true))

@@ -5,7 +5,7 @@
 import { getU32 } from '../../../base/index.ts'
 import { block, decode, type Codec as Layout, listOf, struct, u8, varint } from '../../../encoding/codec.ts'
 import { ByteWriter, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../../encoding/index.ts'
-import { codecs, decodeStored } from '../codec.ts'
+import { decodeStored } from '../codec.ts'
 import { deletionBit, type Run } from '../run.ts'
 import { openDecoded } from './open-block.ts'
 
@@ -15,7 +15,7 @@ const marks = { rows: 0xffff_ffff, columns: 0xffff_fffe } as const
 export interface SegmentBlock {
   readonly firstKey: Uint8Array
   readonly entries: number
-  /** An index into `codecs`. */
+  /** As in a section. */
   readonly codec: number
   readonly rawBytes: number
   /** Its timestamps are 0. */
@@ -74,9 +74,9 @@ export function writeSetOf(part: Uint8Array): Uint8Array {
   const set = new WriteSetBuilder()
   set.reserve(rawBytes, hashes.length / 4)
   for (const one of blocks) {
-    const raw = decodeStored(one.stored, codecs[one.codec], one.rawBytes)
+    const block = decodeStored(one.stored, one.codec, one.rawBytes)
     // A block's directory must be aligned.
-    addEntries(openDecoded(raw === one.stored ? new Uint8Array(raw) : raw), set)
+    addEntries(openDecoded(block.bytes === one.stored ? { bytes: new Uint8Array(one.stored) } : block), set)
   }
   return set.finish(new WriteSetReader(part).timestamp)
 }

@@ -43,6 +43,7 @@ function hashOf(row: unknown): number {
 /** A query of one request. */
 export class RequestedQuery {
   readonly key: string
+  readonly id: string
   readonly request: QueryRequest
   /** The rows that the stream's next edits apply to. */
   rows: readonly unknown[]
@@ -57,6 +58,7 @@ export class RequestedQuery {
     budget = { used: 0 },
   ) {
     this.key = key
+    this.id = stored.id
     this.rows = rows
     this.#edges = edgesOf(rows.map(hashOf))
     const fits = cells > 0 && rows.length > 1 && (budget.used += cells * cellBytes) <= maxSketchBytes

@@ -34,6 +34,8 @@ export interface StoredRefusal extends SentMutation {
 export interface StoredQuery {
   /** Its `queryKey`. */
   readonly query: string
+  /** A query that is removed and added again gets a new one, and so a new stream. */
+  readonly id: string
   usedAt: number
   /** Its rows include the mutations up to this number, and no later one. */
   through: number

@@ -117,11 +117,15 @@ export class OfflineClient<Types extends QueryTypes = QueryTypes, Mutations exte
     const key = this.#prefix + query
     const isUsable = snapshot?.query === query && snapshot.user === this.#user
     const initial: OfflineState<unknown> = isUsable ? { rows: decode(snapshot.data), status: 'loading' } : loading
-    const get = (): OfflineState<unknown> =>
-      this.#views.get(key)?.state ?? (this.#replica?.isErased ? signedOut : initial)
+    const ownView = new QueryView(query, initial, this.#edits)
+    const get = (): OfflineState<unknown> => {
+      // React renders before it subscribes, and should show the rows that the tab has at hand.
+      if (this.#replica !== undefined && !this.#views.has(key)) this.#show(key, ownView)
+      return (this.#views.get(key) ?? ownView).state
+    }
     const subscribe = (listener: (state: OfflineState<unknown>) => void): (() => void) => {
       if (this.#replica === undefined) return storeOf(initial, get, new Set()).subscribe(listener)
-      const view = this.#views.get(key) ?? this.#follow(key, new QueryView(query, initial, this.#edits))
+      const view = this.#views.get(key) ?? this.#follow(key, ownView)
       const stop = storeOf(initial, get, view.listeners).subscribe(listener)
       return () => {
         stop()
@@ -277,7 +281,7 @@ export class OfflineClient<Types extends QueryTypes = QueryTypes, Mutations exte
       const mayEvict = [...this.#used.values()].includes(true)
       for (const key of this.#used.keys()) {
         const query = key.slice(this.#prefix.length)
-        ;(state.queries[key] ??= { query, usedAt: 0, through: state.decided }).usedAt = nowMs()
+        ;(state.queries[key] ??= { query, id: randomId(), usedAt: 0, through: state.decided }).usedAt = nowMs()
       }
       this.#used.clear()
       this.#isRegistering = false

@@ -114,7 +114,7 @@ export class Uplink {
     if (!exchange?.isAcknowledged || !state || (exchange.awaited.size > 0 && !exchange.isLate)) return
     const keys = Object.keys(state.queries)
     const hasSameQueries =
-      keys.length === exchange.queries.length && exchange.queries.every(({ key }) => key in state.queries)
+      keys.length === exchange.queries.length && exchange.queries.every(({ key, id }) => state.queries[key]?.id === id)
     if (this.#needsRequest || state.next - 1 > exchange.last || !hasSameQueries) exchange.replace()
   }
 
@@ -200,7 +200,9 @@ export class Uplink {
       } else if (!('error' in event)) this.#take(exchange, event)
       else if (event.error.query !== undefined) this.#refuse(exchange, exchange.queries[event.error.query], event.error)
     }
-    if (exchange.awaited.size === 0 && this.#replica.error === undefined) this.#reconnects.reset()
+    const { awaited, failed, queries } = exchange
+    const hasSucceeded = awaited.size === 0 && (failed.size === 0 || failed.size < queries.length)
+    if (hasSucceeded && this.#replica.error === undefined) this.#reconnects.reset()
     if (!isStoring && exchange.arrivals.size > 0) void this.#store(exchange)
     else this.advance()
   }

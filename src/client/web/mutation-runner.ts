@@ -124,15 +124,17 @@ export class MutationRunner<User extends LiveUser> {
     const calls = ordered.map((_, i) => `pg_catalog.set_config($${2 * i + 1}, $${2 * i + 2}, true)`)
     // An earlier error comes from the handler's configuration or the database, and says nothing about the mutation.
     let hasBegun = false
+    const definition: Mutation<never, User> & MutationOptions = mutations[name]
+    const body = async (tx: Transaction): Promise<boolean> => {
+      hasBegun = false
+      if (!(await this.#table.advance(tx, device, number, id))) return false
+      await tx.query(`select ${calls}`, ordered.flat())
+      hasBegun = true
+      await runBody(definition, tx, user, args)
+      return true
+    }
     try {
-      return await this.#db.transaction(async (tx) => {
-        hasBegun = false
-        if (!(await this.#table.advance(tx, device, number, id))) return false
-        await tx.query(`select ${calls}`, ordered.flat())
-        hasBegun = true
-        await runBody(mutations[name], tx, user, args)
-        return true
-      })
+      return await this.#db.transaction(body, { isolation: definition.isolation })
     } catch (error) {
       const reason = hasBegun ? reasonOf(error) : undefined
       if (reason === undefined) throw error

@@ -1,5 +1,6 @@
 /** The named mutations of a live handler, their types, and the reasons for which they are refused. */
-import type { Transaction } from '../client.ts'
+import type { Transaction, TransactionOptions } from '../client.ts'
+import { checkOptions } from '../options.ts'
 import { type LiveUser, parseArgs, type StandardSchema } from './definitions.ts'
 import type { RefusalReason } from './device-protocol.ts'
 import { invalidArguments } from './protocol.ts'
@@ -7,7 +8,7 @@ import { invalidArguments } from './protocol.ts'
 /** Runs with the user's role and settings. The handler commits it. For an ORM, pass it to `createPool`. */
 export type MutationTransaction = Omit<Transaction, 'commit' | 'rollback' | typeof Symbol.asyncDispose>
 
-export interface MutationOptions {
+export interface MutationOptions extends Pick<TransactionOptions, 'isolation'> {
   /**
    * Row security hides rows from UPDATE and DELETE without an error. So a mutation that ran one of them and changed no row is
    * refused, unless this is true.
@@ -52,15 +53,16 @@ export function mutation<Args, User = LiveUser>(
 export function mutation(
   schema: StandardSchema<unknown, unknown> | ((input: unknown) => unknown),
   run: (tx: MutationTransaction, args: unknown, user: unknown) => unknown,
-  { mayChangeNothing = false }: MutationOptions = {},
+  options: MutationOptions = {},
 ): Mutation<unknown, unknown> {
+  checkOptions(options, ['mayChangeNothing', 'isolation'], 'mutation')
   const checked: Mutation<unknown, unknown> = async (tx, user, input) => {
     const args = await parseArgs(schema, input).catch(() => {
       throw new MutationRefused(invalidArguments, 'invalid_arguments')
     })
     return run(tx, args, user)
   }
-  return Object.assign(checked, { takesArgs: true, mayChangeNothing })
+  return Object.assign(checked, { takesArgs: true, ...options })
 }
 
 export type ArgsOf<Mutations> = {

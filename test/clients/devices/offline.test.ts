@@ -169,7 +169,11 @@ test('a query without a listener stays current, and the least recently used ones
   stop()
   await world.db.sql`update ticket set owner = 'bob' where id = 'a2'`
   await shows('live,a1:')
-  await until('the removal', patienceMs, () => !stored().includes('"a2"'))
+  await until(
+    'the removal',
+    patienceMs,
+    () => client.query('team', 1).get().rows.length === 1 && !stored().includes('"a2"'),
+  )
   for (const team of [2, 3]) client.query('team', team).subscribe(() => {})
   await until('the eviction', patienceMs, () => !/args\\":1/.test(stored()) && /args\\":3/.test(stored()))
   await world.db.query('revoke select on ticket from agent')
@@ -380,8 +384,11 @@ test('a mutation runs Drizzle, Kysely and SQL in one transaction, as its user', 
       ends: (tx) => tx.query('rollback'),
       nothing: mutation(
         () => undefined,
-        (tx) => tx.sql`delete from ticket where false`,
-        { mayChangeNothing: true },
+        async (tx) => {
+          await tx.sql`delete from ticket where false`
+          assert.deepEqual(await tx.sql`show transaction_isolation`, [{ transaction_isolation: 'serializable' }])
+        },
+        { mayChangeNothing: true, isolation: 'serializable' },
       ),
     },
   })

@@ -34,7 +34,7 @@ const median = (values: number[]): number => values.toSorted((a, b) => a - b)[va
 /** Both begin with a closed database, and end with the rows in hand. */
 const firstRender = `new Promise((resolve) => {
   const began = performance.now()
-  open().query('tickets').subscribe(({ rows }) => rows.length === 10_000 && resolve(performance.now() - began))
+  connect().query('tickets').subscribe(({ rows }) => rows.length === 10_000 && resolve(performance.now() - began))
 })`
 const plainRead = `indexedDB.databases().then(([{ name }]) => new Promise((resolve) => {
   const began = performance.now()

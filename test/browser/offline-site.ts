@@ -6,29 +6,22 @@ import { join } from 'node:path'
 import { build } from 'rolldown'
 import { type Desk, deskEdits } from '../clients/devices/desk.ts'
 
-const script = `import { createOfflineClient } from '/client.js'
-  window.open = () => createOfflineClient('/live', {
-    user: 'ada',
-    optimistic: (${deskEdits})('ada'),
-    fetch: (url, init) => fetch(url, { ...init, headers: { ...init.headers, 'x-user': 'ada' } }),
-  })
-  if (location.search !== '?idle') {
-    window.client = open()
-    client.query('tickets').subscribe(({ rows, status }) => {
-      document.title = [status, ...rows.map(({ id, marks }) => id + ':' + marks.trim())].join()
-    })
-  }`
+const html = `<main></main><script>window.deskEdits = ${deskEdits}</script><script type="module" src="/client.js"></script>`
 
 /** While `isReachable` is false, it drops the client's requests. The page stays available, as from a service worker. */
 export async function serveDesk(live: Desk) {
-  const input = join(import.meta.dirname, '../../src/client/offline/offline-client.ts')
-  const { output } = await build({ input, write: false })
+  const input = join(import.meta.dirname, 'offline.page.ts')
+  const { output } = await build({
+    input,
+    write: false,
+    transform: { define: { 'process.env.NODE_ENV': '"production"' } },
+  })
   const server = createServer((request, response) => {
     const isClient = request.url === '/client.js'
     if (request.url !== '/live')
       return response
         .writeHead(200, { 'content-type': isClient ? 'text/javascript' : 'text/html' })
-        .end(isClient ? output[0].code : `<script type="module">${script}</script>`)
+        .end(isClient ? output[0].code : html)
     if (!site.isReachable) return response.destroy()
     site.requests++
     const written = request.socket.bytesWritten

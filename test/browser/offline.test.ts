@@ -63,6 +63,7 @@ test('offline edits of two tabs survive a restart, and apply once on a cluster t
   for (const [i, token] of tokens.entries()) await mark(tabs[i % 2], 'a1', token)
   const edited = `offline,a1:${tokens.join(' ')},a2:bad,a3:revoked`
   await allShow(tabs, edited)
+  assert.equal(await tabs[0].innerText('main'), '42 unsent')
   await first.close()
   await admin.sql`update ticket set owner = 'bob' where id = 'a3'`
 
@@ -75,7 +76,7 @@ test('offline edits of two tabs survive a restart, and apply once on a cluster t
   tabs = await twoTabs(cleanup.use(await launchProfile(join(path, 'profile'))), site.url)
   await allShow(tabs, edited)
   site.isReachable = true
-  await tabs[0].evaluate("dispatchEvent(new Event('online')), client.reconnect()")
+  await tabs[0].evaluate('client.reconnect()')
   await until('ten effects', patienceMs, async () => (await admin.sql`select from effect`).length === 10)
   await cluster.node(leader).end('SIGKILL')
   await holder.rollback().catch(() => {})

@@ -49,8 +49,11 @@ export class IndexedDbStorage implements DeviceStorage {
   #hasWritten = false
 
   constructor(name: string) {
-    const locks = pageLocks()
     this.#name = name
+    // The browser opens it while the page sets up. The first read reports a failure.
+    this.#database = this.#open()
+    this.#database.catch(() => {})
+    const locks = pageLocks()
     this.#channel = new BroadcastChannel(name)
     this.#channel.onmessage = () => this.#listener()
     this.tabs = {
@@ -71,9 +74,15 @@ export class IndexedDbStorage implements DeviceStorage {
     }
   }
 
-  async read(keys: readonly string[]): Promise<unknown[]> {
-    const requests = await this.#transact('readonly', (store) => keys.map((key) => store.get(key)))
-    return requests.map(({ result }) => result)
+  /** Requests complete in order, so it need not wait for the end of the transaction. */
+  read(keys: readonly string[]): Promise<unknown[]> {
+    return new Promise((resolve, reject) => {
+      const ended = this.#transact('readonly', (store) => {
+        const requests = keys.map((key) => store.get(key))
+        if (keys.length > 0) requests.at(-1)!.onsuccess = () => resolve(requests.map(({ result }) => result))
+      })
+      ended.then(() => resolve([]), reject)
+    })
   }
 
   async update(key: string, change: (value: unknown) => ReadonlyMap<string, unknown>): Promise<void> {
@@ -108,10 +117,10 @@ export class IndexedDbStorage implements DeviceStorage {
     await Promise.all([page.navigator.storage?.persist?.(), page.localStorage.setItem(this.#name, 'used')])
   }
 
-  async #transact<T>(
+  async #transact(
     mode: 'readonly' | 'readwrite',
-    body: (store: ObjectStore, fail: (error: unknown) => void) => T,
-  ): Promise<T> {
+    body: (store: ObjectStore, fail: (error: unknown) => void) => void,
+  ): Promise<void> {
     let transaction: Transaction
     try {
       transaction = (await (this.#database ??= this.#open())).transaction(storeName, mode, { durability: 'strict' })
@@ -120,11 +129,11 @@ export class IndexedDbStorage implements DeviceStorage {
       throw error
     }
     return new Promise((resolve, reject) => {
-      const result = body(transaction.objectStore(storeName), (error) => {
+      body(transaction.objectStore(storeName), (error) => {
         reject(error)
         transaction.abort()
       })
-      transaction.oncomplete = () => resolve(result)
+      transaction.oncomplete = () => resolve()
       transaction.onabort = () => reject(transaction.error)
     })
   }

@@ -1,4 +1,4 @@
-/** HISTORIES sets the number of generated histories, and SEED draws others. */
+/** HISTORIES sets the number of generated histories, SEED draws others, and SHRINK=0 reports a failure as it was drawn. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import fc from 'fast-check'
@@ -21,9 +21,17 @@ test('devices end equal to their queries, and each mutation is applied once or r
     assert.ok(reached[outcome] > 0, outcome)
 })
 
-async function failureWith(wrap: (db: Client) => Client): Promise<string> {
-  const property = fc.asyncProperty(histories, (steps) => runHistory(origin, steps, wrap))
-  return String((await fc.check(property, { seed, numRuns: 200, endOnFailure: true })).errorInstance)
+/** Draws histories until one fails with that message. A planted bug has other symptoms too. */
+async function requireCaught(wrap: (db: Client) => Client, message: RegExp): Promise<void> {
+  for (const steps of fc.sample(histories, { seed, numRuns: 100 }))
+    if (
+      await runHistory(origin, steps, wrap).then(
+        () => false,
+        (error: Error) => message.test(error.message),
+      )
+    )
+      return
+  assert.fail(`no history failed with ${message}`)
 }
 
 test('a planted doubled mutation is caught', async () => {
@@ -37,7 +45,7 @@ test('a planted doubled mutation is caught', async () => {
       }, options)
     return { transaction, live: db.live.bind(db) } as Client
   }
-  assert.match(await failureWith(forgetful), /doubled|refused and applied/)
+  await requireCaught(forgetful, /^doubled/)
 })
 
 test('a planted leak is caught', async () => {
@@ -46,5 +54,5 @@ test('a planted leak is caught', async () => {
       db.live(text, values, { ...options, role: undefined })
     return { transaction: db.transaction.bind(db), live } as Client
   }
-  assert.match(await failureWith(roleless), /leak/)
+  await requireCaught(roleless, /^leak/)
 })

@@ -138,9 +138,6 @@ class History {
     const tab = { device, life, client }
     for (const query of queries)
       rowsOf(tab, query).subscribe(({ rows }) => life.signal.aborted || this.#checkRender(tab, rows))
-    client.device.subscribe(({ error }) => {
-      if (error?.code === 'storage_evicted') device.needsEvictionNotice = false
-    })
     return tab
   }
 
@@ -267,7 +264,7 @@ class History {
         return (device.isFull = true)
       case 'evict':
         if (choice >= 30 || device.isFull) return
-        device.needsEvictionNotice = device.edits.some(({ fate }) => fate === 'stored')
+        device.needsEvictionNotice ||= device.edits.some(({ fate }) => fate === 'stored')
         this.#forget(device)
         return device.evict()
       case 'signOut':
@@ -336,7 +333,8 @@ class History {
       assert.ok(own[0].seq > (lastOfTab.get(tab) ?? 0), `${token} ran out of order`)
       lastOfTab.set(tab, own[0].seq)
     }
-    for (const { device } of this.#tabs) assert.ok(!device.needsEvictionNotice, 'an eviction went unreported')
+    for (const { device, client } of this.#tabs)
+      if (device.needsEvictionNotice) assert.equal(client.device.get().error?.code, 'storage_evicted')
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -93,6 +93,8 @@ export const executorKnobs = {
   topSortSlackBytes: threshold(1 << 20, 0),
   /** Arrays of each kind that a thread keeps for the vectors of later batches. They take 13 KiB a set. */
   maxPooledVectors: threshold(128, 1),
+  /** A scan that returns rows decodes them one by one, until its cursor brings this many at once. */
+  minVectorEntries: threshold(32, 1),
   /** Rows in the first batch that is collected from an operator without batches. */
   firstCollectedRows: threshold(32, 1, 3),
   /** Size of the values in a collected batch. A function's results for one batch may take 16 times as much. */

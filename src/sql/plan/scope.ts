@@ -224,6 +224,7 @@ export type Source =
   | { readonly kind: 'inlined'; readonly scope: PlanScope; readonly exprs: readonly Expr[] }
 
 export interface SublinkCode {
+  readonly shape?: Node['shape']
   readonly eval: Eval
   readonly uses: ReadonlySet<number>
 }

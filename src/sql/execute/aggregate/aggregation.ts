@@ -86,11 +86,11 @@ export class Aggregation extends BatchOperator {
     this.needed = new Set(this.produces())
     const read = new Set([...carried, ...keys.flatMap((k) => [...k.input.uses]), ...calls.flatMap((c) => [...c.uses])])
     this.input.require(read)
-    const computed = [
+    const inputs = [
       ...keys.map((k) => k.input),
       ...calls.flatMap((c) => [...c.args, ...c.orderArgs, c.filter ?? []].flat()),
     ]
-    const isOrdered = this.#suspends ? () => true : computed.every(isPlain) ? () => false : hasEffects
+    const isOrdered = this.#suspends ? () => true : inputs.every(isPlain) ? () => false : hasEffects
     this.#reader = new BatchReader(this.input, read, isOrdered, this.options.sorted ? this : this.input)
     const direct = calls.flatMap((c) => (c.direct === undefined ? [] : c.args.flatMap((arg) => [...arg.uses])))
     const first = [
@@ -99,17 +99,16 @@ export class Aggregation extends BatchOperator {
         ...direct.filter((r) => this.input.produced().has(r) && !keys.some((k) => k.output === r)),
       ]),
     ]
-    this.#layouts = sets.map((set) => ({
-      calls,
-      keys: set.keys,
-      types: set.keys.map((k) => keys[k].type),
-      outputs: set.keys.map((k) => keys[k].output),
-      carried: first,
-      constants: [
+    this.#layouts = sets.map((set) => {
+      const outputs = set.keys.map((k) => keys[k].output)
+      const constants = [
         ...keys.flatMap(({ output }, k) => (set.keys.includes(k) ? [] : [[output, null] as const])),
         ...groupingRegisters.map((register, i) => [register, set.grouping[i]] as const),
-      ],
-    }))
+      ]
+      const computed = [...calls.map((call) => call.output), ...constants.map(([register]) => register)]
+      const types = set.keys.map((k) => keys[k].type)
+      return { calls, keys: set.keys, types, outputs, kept: [...outputs, ...first], computed, constants }
+    })
   }
   open(x: Execution): void {
     const { keys, sorted, gathering } = this.options
@@ -133,6 +132,7 @@ export class Aggregation extends BatchOperator {
       } else if (this.#complete > 0) {
         step = this.#groups[0].nextBatch(x, this.#complete, most, this.#arena, this)
         if (step !== END) return step
+        this.#groups[0].release()
         this.#groups = [new Groups(x, this.#layouts[0])]
         this.#complete = 0
         continue
@@ -312,6 +312,7 @@ export class Aggregation extends BatchOperator {
   #release(x: Execution): void {
     this.dropBatch()
     this.#arena.release()
+    for (const groups of this.#groups) groups.release()
     this.#groups = []
     this.#unmatched = []
     this.#pending = this.#rest = undefined

@@ -37,6 +37,8 @@ export function argumentsOf(x: Execution, batch: Batch, call: AggregateCall): Ar
   return { rows, count: kept.count, vectors: kept.count === 0 ? [] : wanted.map((arg) => evaluate(x, kept, arg)) }
 }
 
+const noGroups = new Int32Array(0)
+
 export class Aggregator {
   readonly #call: AggregateCall
   readonly #states: States
@@ -45,7 +47,7 @@ export class Aggregator {
   #last: string | undefined
   /** The rows that wait for their order, or for a step that may be suspended, and their groups. */
   #kept: readonly ColumnStore[] = []
-  #keptGroups = new Int32Array(0)
+  #keptGroups = noGroups
   #keptCount = 0
   #sort: KeySort | undefined
   #order: ArrayLike<number> | undefined
@@ -64,6 +66,10 @@ export class Aggregator {
     let size = this.#states.size + (this.#seen?.size ?? 0) + 32 * this.#keptCount
     for (const column of this.#kept) size += column.size
     return size
+  }
+
+  release(): void {
+    this.#seen?.release()
   }
 
   grow(groups: number): void {
@@ -117,7 +123,7 @@ export class Aggregator {
       args.push(numberVector('number', numbers, undefined, count))
       types = [...argTypes, builtinType(int4Oid)!]
     }
-    const seen = (this.#seen ??= new KeyTable(args.length))
+    const seen = (this.#seen ??= KeyTable.take(args.length))
     const known = seen.count
     rows.set(firstRows(seen.insert(args, types, count, arena), count, known, arena).subarray(0, seen.count - known))
     return seen.count - known

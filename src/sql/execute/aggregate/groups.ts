@@ -2,7 +2,7 @@
 import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
-import { type Arena, zeros } from '../vector/arena.ts'
+import { type Arena, ascending, zeros } from '../vector/arena.ts'
 import { BareBatch, type Batch } from '../vector/batch.ts'
 import { JoinedBatch, RowStore } from '../vector/column-store.ts'
 import { firstRows, KeyTable } from '../vector/key-table.ts'
@@ -16,8 +16,10 @@ export interface GroupLayout {
   readonly keys: readonly number[]
   readonly types: readonly Type[]
   readonly outputs: readonly number[]
-  /** Registers that are taken from a group's first row. */
-  readonly carried: readonly number[]
+  /** `outputs`, and the registers that are taken from a group's first row. */
+  readonly kept: readonly number[]
+  /** The registers of the calls, and then of the constants. */
+  readonly computed: readonly number[]
   /** The keys that the set leaves out, and GROUPING(). */
   readonly constants: readonly (readonly [register: number, value: Value])[]
 }
@@ -38,8 +40,13 @@ export class Groups {
   constructor(x: Execution, layout: GroupLayout) {
     this.layout = layout
     this.aggregators = layout.calls.map((call) => new Aggregator(x, call))
-    this.#table = layout.keys.length === 0 ? undefined : new KeyTable(layout.keys.length)
-    this.#rows = new RowStore([...layout.outputs, ...layout.carried])
+    this.#table = layout.keys.length === 0 ? undefined : KeyTable.take(layout.keys.length)
+    this.#rows = new RowStore(layout.kept)
+  }
+
+  release(): void {
+    this.#table?.release()
+    for (const aggregator of this.aggregators) aggregator.release()
   }
 
   get count(): number {
@@ -55,13 +62,14 @@ export class Groups {
 
   /** Returns each row's group, and adds the new ones. @param all the keys of all sets */
   insert(batch: Batch, all: readonly Vector[]): Int32Array {
-    const { keys, types, outputs } = this.layout
+    const { keys, types, outputs, kept } = this.layout
     const { count, arena } = batch
     const own = keys.map((k) => all[k])
     const numbers = this.#table?.insert(own, types, count, arena) ?? zeros
     const added = (this.#table?.count ?? 1) - this.count
     if (added === 0) return numbers
-    this.#rows.append(batch.with(outputs, own).select(firstRows(numbers, count, this.count, arena), added))
+    if (kept.length === 0) this.#rows.count++
+    else this.#rows.append(batch.with(outputs, own).select(firstRows(numbers, count, this.count, arena), added))
     for (const aggregator of this.aggregators) aggregator.grow(this.count)
     return numbers
   }
@@ -93,7 +101,7 @@ export class Groups {
   /** Gives `taker` the next groups before `end`. Returns ROW, END or YIELD, and may be suspended. */
   nextBatch(x: Execution, end: number, most: number, arena: Arena, taker: { batch: Batch | undefined }): Step {
     const { aggregators, returned: from } = this
-    const { calls, constants } = this.layout
+    const { calls, constants, kept, computed } = this.layout
     if (from === end) return END
     for (const aggregator of aggregators) if (aggregator.sort(x) === YIELD) return YIELD
     let count = this.#results?.[0].length ?? Math.min(end - from, most)
@@ -116,13 +124,12 @@ export class Groups {
       this.#results = undefined
       this.#group = this.#call = 0
     }
-    const rows = arena.integers()
-    for (let i = 0; i < count; i++) rows[i] = from + i
+    const rows = from === 0 ? ascending : arena.integers()
+    if (from > 0) for (let i = 0; i < count; i++) rows[i] = from + i
     this.returned += count
-    taker.batch = new JoinedBatch(new BareBatch(count, arena, x.r), this.#rows, rows, arena).with(
-      [...calls.map((call) => call.output), ...constants.map(([register]) => register)],
-      [...vectors, ...constants.map(([, value]) => constantVector(value, count))],
-    )
+    for (const [, value] of constants) vectors.push(constantVector(value, count))
+    const bare = new BareBatch(count, arena, x.r)
+    taker.batch = (kept.length === 0 ? bare : new JoinedBatch(bare, this.#rows, rows, arena)).with(computed, vectors)
     return ROW
   }
 

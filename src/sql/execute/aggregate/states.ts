@@ -11,7 +11,7 @@ import {
 import { numericOf } from '../../types/number/numeric.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
-import { type Arena, noNulls } from '../vector/arena.ts'
+import { type Arena, fractions, noNulls, zeros } from '../vector/arena.ts'
 import { withRoom } from '../vector/column-store.ts'
 import { numberVector, type Vector } from '../vector/vector.ts'
 import type { AggregateCall } from './calls.ts'
@@ -101,6 +101,7 @@ function loopOf(accumulator: Accumulator): Loop {
       }
     }`
     loop = new Function('carry', 'overflowed', 'addSquare', source)(carry, overflowed, addSquare) as Loop
+    loop(fractions.slice(), new Map(), zeros, fractions.length, fractions, noNulls)
     loops.set(accumulator, loop)
   }
   return loop
@@ -109,7 +110,7 @@ function loopOf(accumulator: Accumulator): Loop {
 const noValues = new Float64Array(0)
 
 class DoubleStates implements States {
-  protected acc = new Float64Array(8)
+  protected acc = noValues
   protected readonly wide: Wide = new Map()
   protected readonly call: AggregateCall
   readonly #types: TypeContext

@@ -349,6 +349,7 @@ export class HashJoin extends Join {
   #release(x: Execution): void {
     this.#arena.release()
     this.#output?.start()
+    this.#table?.keys.release()
     this.batch = this.#table = this.#marks = this.#probed = this.#matches = this.#loader = undefined
     this.#at = 0
     this.#hasMatched = false

@@ -5,19 +5,21 @@ import { RowStore, withRoom } from '../vector/column-store.ts'
 import { KeyTable } from '../vector/key-table.ts'
 import type { Vector } from '../vector/vector.ts'
 
+const noRows = new Int32Array(0)
+
 export class HashedRows {
   readonly rows: RowStore
   readonly keys: KeyTable
   /** After `index`, at a key's number + 1: its first row. It is -1 for an unknown key, and for one with a NULL. */
-  heads = new Int32Array(0)
+  heads = noRows
   /** By row: its key's number, and after `index` the key's next row, or -1. */
-  following = new Int32Array(16)
+  following = noRows
   /** Whether no key has two rows. */
   isUnique = false
 
   constructor(registers: readonly number[], width: number) {
     this.rows = new RowStore(registers)
-    this.keys = new KeyTable(width)
+    this.keys = KeyTable.take(width)
   }
 
   /** About how much memory it takes. */

@@ -68,7 +68,7 @@ export class HashDistinct extends BatchOperator {
   }
   open(x: Execution): void {
     this.#release(x)
-    this.#seen = new KeyTable(this.columns.length)
+    this.#seen = KeyTable.take(this.columns.length)
     this.#limit = x.session.cachedSettings.workMemory
     this.#reader.open(x)
   }
@@ -127,6 +127,7 @@ export class HashDistinct extends BatchOperator {
   }
   #release(x: Execution): void {
     this.dropBatch()
+    this.#seen?.release()
     this.#rest = this.#seen = undefined
     x.shrink(this.#bytes)
     this.#bytes = 0

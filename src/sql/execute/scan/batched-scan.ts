@@ -5,6 +5,8 @@ import type { EntryBatch } from '../../../storage/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { Arena, ascending } from '../vector/arena.ts'
+import type { Batch } from '../vector/batch.ts'
+import { RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import { entryPosition, StoredBatch, type StoredRows } from '../vector/stored-batch.ts'
 import type { RowDecoder } from './decoder.ts'
@@ -26,9 +28,12 @@ export abstract class BatchedScan extends TableScan {
   /** For `next`: over the batch's columns, or else over the positions of its entries. */
   #rows: RowCursor | undefined
   #positions: readonly number[] | undefined
-  /** The session's epoch when the batch was tested, and its first entry. */
+  /** The session's epoch when the batch was tested. */
   #epoch = 0
-  #first = 0
+  /** The rows that still wait for the filter's subqueries, how many of them are tested alone, and how many after those. */
+  #untested: Batch | undefined
+  #singles = 0
+  #tries = 0
   /** By register: its attribute number, or 0 for a pseudo column. */
   #columns: ReadonlyMap<number, number> | undefined
   /** The filter's columns and the others. Null if rows are decoded in one go. */
@@ -58,11 +63,10 @@ export abstract class BatchedScan extends TableScan {
 
   /** To be called by `open`. */
   protected startBatches(x: Execution): void {
-    const { batch } = this.options
     this.onOpen?.(x)
     this.endBatches()
     this.at = this.count = this.#rest = 0
-    this.selects = batch !== undefined && !(batch.isEmpty && this.hasRowColumns)
+    this.selects = false
     this.held = false
     this.#halfLoaded = -1
   }
@@ -71,7 +75,7 @@ export abstract class BatchedScan extends TableScan {
   protected endBatches(): void {
     this.#arena?.release()
     this.#rows?.start()
-    this.batch = this.#positions = undefined
+    this.batch = this.#positions = this.#untested = undefined
   }
 
   override get hasBatches(): boolean {
@@ -80,17 +84,44 @@ export abstract class BatchedScan extends TableScan {
 
   override nextBatch(x: Execution): Step {
     const arena = (this.#arena ??= new Arena())
-    do {
-      arena.advance()
-      const step = this.at < this.count ? ROW : this.refill(x)
-      if (step !== ROW) return step
-      const count = this.count - this.at
-      const rows = ascending.subarray((this.#first = this.at))
-      this.at = this.count
-      this.#epoch = x.session.epoch.value
-      this.batch = this.options.batch!.apply(x, new StoredBatch(this.#storedRows(x), rows, count, arena, true))
-    } while (this.batch.count === 0)
-    return ROW
+    const filter = this.options.batch!
+    for (;;) {
+      if (this.#untested === undefined) {
+        arena.advance()
+        const step = this.at < this.count ? ROW : this.refill(x)
+        if (step !== ROW) return step
+        const count = this.count - this.at
+        const rows = ascending.subarray(this.at)
+        this.at = this.count
+        this.#epoch = x.session.epoch.value
+        this.batch = filter.apply(x, new StoredBatch(this.#storedRows(x), rows, count, arena, true))
+        if (filter.later.length > 0 && this.batch.count > 0) {
+          this.#untested = this.batch
+          this.#singles = 0
+          this.#tries = 1
+        }
+      }
+      if (this.#untested !== undefined) this.batch = this.#testLater(x, this.#untested)
+      if (this.batch!.count > 0) return ROW
+    }
+  }
+
+  /** Single rows run the subqueries when PostgreSQL would, and may suspend. After ever more of them, the others are tried together. */
+  #testLater(x: Execution, rows: Batch): Batch {
+    if (this.#singles === 0) {
+      const passed = this.options.batch!.applyLater(x, rows)
+      if (passed !== undefined) {
+        this.#untested = undefined
+        return passed
+      }
+      this.#singles = this.#tries
+      this.#tries *= 4
+    }
+    const row = rows.slice(0, 1)
+    const passes = this.options.filter!(new RowLoader(row, this.options.filterUses).load(x, 0)) === true
+    this.#singles--
+    this.#untested = rows.count === 1 ? undefined : rows.slice(1, rows.count)
+    return row.slice(0, passes ? 1 : 0)
   }
 
   #storedRows(x: Execution): StoredRows {
@@ -148,6 +179,9 @@ export abstract class BatchedScan extends TableScan {
     if (this.#rest === 0) {
       const step = this.fill(x, true)
       if (step !== ROW) return step
+      const { batch } = this.options
+      if (batch !== undefined && this.count >= knobs.minVectorEntries)
+        this.selects = !(batch.isEmpty && this.hasRowColumns)
       this.#rest = this.count
       this.count = 0
     } else if (x.spent) return YIELD
@@ -206,7 +240,7 @@ export abstract class BatchedScan extends TableScan {
   /** A setting has changed since the batch was tested, so the scan goes on row by row. */
   #testAgain(x: Execution): Step {
     const { at } = this.#rows!
-    this.at = at === 0 ? this.#first : this.#entryOf(at - 1) + 1
+    this.at = this.#entryOf(at - 1) + 1
     this.endBatches()
     this.selects = false
     return this.next(x)

@@ -147,6 +147,11 @@ export class IndexScan extends BatchedScan {
     const { filter, filterSuspends } = this.options
     for (;;) {
       if (!this.held) {
+        if (this.options.batch !== undefined && this.at >= this.count) {
+          const step = this.refill(x)
+          if (step !== ROW) return step
+          if (this.selects) return this.nextSelected(x)
+        }
         const step = this.options.unique ? this.#nextUnique(x) : this.#nextEntry(x)
         if (step !== ROW) return step
       }

@@ -3,7 +3,7 @@ import { getOrInsert } from '../../../base/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import type { Execution } from '../execution.ts'
 import type { Batch } from '../vector/batch.ts'
-import { filter } from '../vector/evaluate.ts'
+import { filter, filterIfReady } from '../vector/evaluate.ts'
 import type { StoredBatch } from '../vector/stored-batch.ts'
 import type { Expression, Term } from '../vector/term.ts'
 
@@ -26,8 +26,10 @@ const comparison = /^(?:int\d+|numeric_|date_|time_|timestamp_)(eq|lt|le|gt|ge)$
 
 export class ScanFilter {
   readonly tests: readonly Expression[]
-  /** The tests are all of the scan's condition. Otherwise they are its first part, and rows that pass are tested again. */
+  /** `tests` and `later` are all of the scan's condition. Otherwise they are its first part, and rows that pass are tested again. */
   readonly whole: boolean
+  /** The rest of the condition, which begins with an uncorrelated subquery. */
+  readonly later: readonly Expression[]
   /** Their results may depend on the session's settings. */
   readonly readsSession: boolean
   readonly runtimeFilters: RuntimeFilter[] = []
@@ -37,14 +39,15 @@ export class ScanFilter {
   /** The tests after those of the ranges. */
   #others: readonly Expression[] = []
 
-  constructor(tests: readonly Expression[], whole: boolean, readsSession: boolean) {
+  constructor(tests: readonly Expression[], later: readonly Expression[] | undefined, readsSession: boolean) {
     this.readsSession = readsSession
     this.tests = tests
-    this.whole = whole
+    this.whole = later !== undefined
+    this.later = later ?? []
   }
 
   get isEmpty(): boolean {
-    return this.tests.length + this.runtimeFilters.length === 0
+    return this.tests.length + this.later.length + this.runtimeFilters.length === 0
   }
 
   apply(x: Execution, all: StoredBatch): Batch {
@@ -60,6 +63,16 @@ export class ScanFilter {
       else stored = narrowed
     }
     let batch = stored.count === 0 || tests.length === 0 ? stored : filter(x, stored, tests)
+    if (this.later.length === 0)
+      for (const runtime of this.runtimeFilters) if (batch.count > 0) batch = runtime.keep(batch)
+    this.rejected += all.count - batch.count
+    return batch
+  }
+
+  /** Applies `later`. Returns undefined if a subquery has yet to run, or some row has an error. */
+  applyLater(x: Execution, all: Batch): Batch | undefined {
+    let batch = filterIfReady(x, all, this.later)
+    if (batch === undefined) return undefined
     for (const runtime of this.runtimeFilters) if (batch.count > 0) batch = runtime.keep(batch)
     this.rejected += all.count - batch.count
     return batch

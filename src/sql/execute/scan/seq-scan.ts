@@ -40,6 +40,7 @@ export class SeqScan extends BatchedScan {
         if (this.at >= this.count) {
           const step = this.refill(x)
           if (step !== ROW) return step
+          if (this.selects) return this.nextSelected(x)
         }
         this.loadToTest(x, this.at++)
       }

@@ -9,6 +9,8 @@ const freeFlags: Uint8Array[] = []
 /** Never written. */
 export const zeros = new Int32Array(batchCapacity)
 export const ascending = zeros.map((_, i) => i)
+/** A new loop first runs over these. Otherwise V8 takes its doubles for small integers, and converts and checks each one. */
+export const fractions = new Float64Array(256).map((_, i) => i + 1.25)
 export const noNulls = new Uint8Array(batchCapacity)
 
 export class Arena {

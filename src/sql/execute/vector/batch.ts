@@ -80,6 +80,13 @@ export class Selection extends Batch {
     return (known ?? source.column(register)).take(this.#rows, count, arena)
   }
 
+  /** A slice of a slice must not lengthen the way to the source. */
+  override slice(from: number, to: number): Batch {
+    return to - from === this.count
+      ? this
+      : new Selection(this.#source, this.#rows.subarray(from), to - from, this.arena)
+  }
+
   override narrow(rows: Int32Array, count: number, arena: Arena): Batch {
     return new Selection(this.#source, takeIntegers(this.#rows, rows, count, arena), count, arena)
   }

@@ -6,7 +6,7 @@ import { Batch, Selection } from './batch.ts'
 import { constantVector, takeIntegers, Vector } from './vector.ts'
 
 /** Estimate: fewer values are kept in a plain array, which is cheaper to allocate than a typed one. */
-const minTypedRows = 16
+const minTypedRows = 64
 
 export class ColumnStore extends Vector {
   /** About how much memory it takes. */
@@ -104,8 +104,8 @@ export class ColumnStore extends Vector {
 /** Returns the array, or a longer copy of it. */
 export function withRoom<T extends Float64Array | Int32Array | Uint8Array>(array: T, length: number): T {
   if (length <= array.length) return array
-  const grown = new (array.constructor as new (length: number) => T)(Math.max(length, 2 * array.length))
-  grown.set(array)
+  const grown = new (array.constructor as new (length: number) => T)(Math.max(length, 2 * array.length, 8))
+  if (array.length > 0) grown.set(array)
   return grown
 }
 

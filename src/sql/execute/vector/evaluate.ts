@@ -5,13 +5,12 @@
  */
 import { DbError } from '../../../base/index.ts'
 import type { SqlArray } from '../../types/container/array.ts'
-import type { Type } from '../../types/type.ts'
 import type { Eval, Execution } from '../execution.ts'
 import { type Arena, noNulls } from './arena.ts'
 import type { Batch } from './batch.ts'
 import { call, forRows, maskOf, withResult } from './calls.ts'
 import { kernelOf } from './kernels.ts'
-import { KeyTable } from './key-table.ts'
+import { KeySet } from './key-set.ts'
 import { type Expression, isPlain, type Shape, type Term } from './term.ts'
 import { constantVector, newValues, numberVector, type Vector, valueVector } from './vector.ts'
 
@@ -62,6 +61,21 @@ export function filter(x: Execution, batch: Batch, tests: readonly Expression[])
     batch.arena.failure = error
   }
   return batch.select(rows, count)
+}
+
+const notReady = Symbol('a subquery has yet to run')
+
+/** As `filter`, for tests with a `laterTerm`. Returns undefined if the rows must be tested one by one, by the closures. */
+export function filterIfReady(x: Execution, batch: Batch, tests: readonly Expression[]): Batch | undefined {
+  try {
+    let rest = batch
+    for (const { term, laterTerm } of tests)
+      if (rest.count > 0) rest = where(rest, compute(x, rest, term ?? laterTerm!))
+    return rest
+  } catch (error) {
+    if (error === notReady || error instanceof DbError) return undefined
+    throw error
+  }
 }
 
 /** Returns a vector for each expression. At an error they end before its row, and the error is left in the arena. */
@@ -123,10 +137,10 @@ function compute(x: Execution, batch: Batch, term: Term): Vector {
     case 'call': {
       const args = shape.args.map((arg) => compute(x, batch, arg))
       const kernel = shape.name === undefined || args.length > 2 ? undefined : kernelOf(shape.name)
-      return kernel?.(args[0], args[1] ?? args[0], arena) ?? call(shape.code, args, count, shape.strict, x.types)
+      return kernel?.(args[0], args[1] ?? args[0], arena) ?? call(shape, args, count, x.types)
     }
     case 'map':
-      return call(shape.map, [compute(x, batch, shape.arg)], count, true, x)
+      return call({ code: shape.map, strict: true, isScalar: false }, [compute(x, batch, shape.arg)], count, x)
     case 'and':
     case 'or':
       return connect(x, batch, shape.args, shape.kind === 'or' ? 1 : 0)
@@ -147,6 +161,13 @@ function compute(x: Execution, batch: Batch, term: Term): Vector {
       return coalesce(x, batch, shape.args)
     case 'case':
       return choose(x, batch, shape)
+    case 'subquery': {
+      const { isReady, member } = shape
+      if (!isReady(x)) throw notReady
+      if (member === undefined) return constantVector(shape.eval(x), count)
+      const set = member.set(x)
+      return set.isEmpty ? constantVector(false, count) : set.test(compute(x, batch, member.arg), member.type, arena)
+    }
     case 'in':
       return among(compute(x, batch, shape.arg), shape.list.eval(x), shape, arena)
   }
@@ -155,7 +176,7 @@ function compute(x: Execution, batch: Batch, term: Term): Vector {
 function byClosure(x: Execution, batch: Batch, closure: Eval, reads: readonly number[]): Vector {
   const { r } = x
   const args = reads.map((register) => batch.column(register))
-  return forRows(args, batch.count, (columns, count) => {
+  return forRows(args, batch.count, false, (columns, count) => {
     const out = newValues(count)
     const masks = columns.map((values) => maskOf(values, count))
     for (let i = 0, bytes = 0; i < count; i++) {
@@ -279,24 +300,11 @@ function choose(x: Execution, batch: Batch, { operand, tests, results, otherwise
 }
 
 /** They live as long as their lists, which are constants or parameters. */
-const lists = new WeakMap<SqlArray, { element: Type; table: KeyTable; hasNull: boolean }>()
+const lists = new WeakMap<SqlArray, KeySet>()
 
 function among(arg: Vector, list: SqlArray | null, { type, element }: Shape & { kind: 'in' }, arena: Arena): Vector {
-  const { count } = arg
-  if (list === null || list.items.length === 0) return constantVector(list === null ? null : false, count)
-  let known = lists.get(list)
-  if (known?.element !== element) {
-    const table = new KeyTable(1)
-    table.insertAll(list.items, element)
-    table.seal()
-    lists.set(list, (known = { element, table, hasNull: list.items.includes(null) }))
-  }
-  const found = known.table.find([arg], [type], count, arena)
-  const out = arena.numbers()
-  for (let i = 0; i < count; i++) out[i] = 1 + (found[i] >> 31)
-  const isNull = arg.nullFlags(arena)
-  if (!known.hasNull) return numberVector('boolean', out, isNull, count)
-  const nulls = arena.flags()
-  for (let i = 0; i < count; i++) nulls[i] = isNull[i] | (found[i] >>> 31)
-  return numberVector('boolean', out, nulls, count)
+  if (list === null) return constantVector(null, arg.count)
+  let set = lists.get(list)
+  if (set?.type !== element) lists.set(list, (set = new KeySet(list.items, element)))
+  return set.test(arg, type, arena)
 }

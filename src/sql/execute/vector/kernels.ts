@@ -6,7 +6,7 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import { type Formula, formulas } from '../../functions/number/formulas.ts'
 import { dayMicros } from '../../types/datetime/calendar.ts'
-import { type Arena, noNulls } from './arena.ts'
+import { type Arena, fractions, noNulls } from './arena.ts'
 import { isPlainText } from './key-codes.ts'
 import { sameBytes } from './string-table.ts'
 import { constantVector, numberVector, type Vector } from './vector.ts'
@@ -30,6 +30,7 @@ function loopOf(formula: Formula): Loop {
     }
     return true`
     loop = new Function('count', 'left', 'right', 'nulls', 'out', source) as Loop
+    loop(fractions.length, fractions, fractions, new Uint8Array(fractions.length).fill(1), fractions.slice())
     loops.set(formula, loop)
   }
   return loop

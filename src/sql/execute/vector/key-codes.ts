@@ -36,6 +36,10 @@ export class KeyCodes {
     return this.#strings?.size ?? 0
   }
 
+  clear(): void {
+    if (this.#strings?.clear() === false) this.#strings = undefined
+  }
+
   /** Writes row i's code to `out[at + i * stride]`. @param adds otherwise new values all get the code of no known one */
   encode(vector: Vector, type: Type, adds: boolean, out: Float64Array, at: number, stride: number, arena: Arena): void {
     const { count, entries, bytes, nulls } = vector

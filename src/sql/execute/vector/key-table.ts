@@ -4,10 +4,11 @@
  */
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { Arena, zeros } from './arena.ts'
+import { type Arena, zeros } from './arena.ts'
 import { withRoom } from './column-store.ts'
 import { KeyCodes, nullCode } from './key-codes.ts'
-import { type Vector, valueVector } from './vector.ts'
+import { maxKeptKeys } from './string-table.ts'
+import { takeIntegers, type Vector } from './vector.ts'
 
 /** The codes of a batch's keys, row by row, and the same memory as words. */
 let codes = new Float64Array(4 * batchCapacity)
@@ -16,6 +17,15 @@ let words = new Int32Array(codes.buffer)
 /** Estimate: `seal` addresses keys directly if they take no more words each than this, and filters by a bitmap up to 32 times as sparse. */
 const maxWordsPerKey = 16
 
+/** Estimate: more slots than these do not stay in the processor's cache. */
+const maxCachedSlots = 1 << 15
+/** Keeps the compiler from removing reads that only warm the cache. */
+const touched = new Int32Array(1)
+
+/** Limit: small tables that a thread keeps for later statements, for each width up to the second. Each takes about 2 KiB a column. */
+const [maxSpareTables, maxSpareWidth] = [8, 4]
+const spare: KeyTable[][] = []
+
 const noIntegers = new Int32Array(0)
 
 export class KeyTable {
@@ -23,10 +33,10 @@ export class KeyTable {
   readonly #width: number
   readonly #columns: readonly KeyCodes[]
   /** The codes of key n begin at n × width. */
-  #keys = new Float64Array(8)
+  #keys: Float64Array
   /** A number + 1 in each used slot. At most half are used. */
-  #slots = new Int32Array(16)
-  #shift = 28
+  #slots = new Int32Array(2 * maxKeptKeys)
+  #shift = Math.clz32(2 * maxKeptKeys - 1)
   /** After `seal`, for integer keys from `#least` on: a number + 1 for each, or else a bit. */
   #direct = noIntegers
   #bitmap = noIntegers
@@ -34,9 +44,25 @@ export class KeyTable {
 
   constructor(width: number) {
     this.#width = width
+    this.#keys = new Float64Array(maxKeptKeys * width)
     this.#columns = Array.from({ length: width }, () => new KeyCodes())
     if (codes.length < width * batchCapacity)
       words = new Int32Array((codes = new Float64Array(width * batchCapacity)).buffer)
+  }
+
+  /** Returns an empty table. `release` it when it is no longer needed. */
+  static take(width: number): KeyTable {
+    return spare[width]?.pop() ?? new KeyTable(width)
+  }
+
+  release(): void {
+    const tables = (spare[this.#width] ??= [])
+    if (this.#slots.length > 2 * maxKeptKeys || this.#width > maxSpareWidth || tables.length === maxSpareTables) return
+    this.count = 0
+    this.#slots.fill(0)
+    this.#direct = this.#bitmap = noIntegers
+    for (const column of this.#columns) column.clear()
+    tables.push(this)
   }
 
   /** About how much memory it takes. */
@@ -52,6 +78,11 @@ export class KeyTable {
       this.count = 1
       return zeros
     }
+    const combined = combinations(keys, count, arena, true)
+    if (combined !== undefined) {
+      const numbers = this.insert(combined.keys, types, combined.keys[0].count, arena)
+      return takeIntegers(numbers, combined.codes, count, arena)
+    }
     this.#encode(keys, types, true, arena)
     this.#keys = withRoom(this.#keys, (this.count + count) * this.#width)
     if (2 * (this.count + count) > this.#slots.length) this.#grow(this.count + count)
@@ -60,20 +91,13 @@ export class KeyTable {
     return out
   }
 
-  /** Adds the keys of a table of one column. */
-  insertAll(values: readonly Value[], type: Type): void {
-    const arena = new Arena()
-    for (let from = 0; from < values.length; from += batchCapacity) {
-      const keys = valueVector(values.slice(from, from + batchCapacity))
-      this.insert([keys], [type], keys.count, arena)
-      arena.release()
-    }
-  }
-
   /** Returns each row's number, or -1. */
   find(keys: readonly Vector[], types: readonly Type[], count: number, arena: Arena): Int32Array {
+    if (this.#width === 0) return arena.integers().fill(this.count - 1, 0, count)
+    const combined = combinations(keys, count, arena, false)
+    if (combined !== undefined)
+      return takeIntegers(this.find(combined.keys, types, combined.keys[0].count, arena), combined.codes, count, arena)
     const out = arena.integers()
-    if (this.#width === 0) return out.fill(this.count - 1, 0, count)
     const [first] = keys
     if (this.#direct.length + this.#bitmap.length > 0 && first.kind === 'number' && first.nulls === undefined)
       this.#findIntegers(first.numbers, count, out)
@@ -98,7 +122,7 @@ export class KeyTable {
   /** Speeds up `find` once all keys are there. */
   seal(): void {
     const keys = this.#keys
-    if (this.#width !== 1 || this.count === 0) return
+    if (this.#width !== 1 || this.count <= maxKeptKeys) return
     let [least, most] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
     for (let n = 0; n < this.count; n++) {
       if (keys[n] === nullCode) continue
@@ -142,20 +166,30 @@ export class KeyTable {
 
   #search(count: number, out: Int32Array, adds: boolean): void {
     const width = this.#width
-    const [keys, slots, own] = [this.#keys, this.#slots, codes]
+    const [keys, slots, own, shift] = [this.#keys, this.#slots, codes, this.#shift]
+    const mask = slots.length - 1
+    let size = this.count
+    // A pass of its own lets the processor wait for several slots at once.
+    for (let i = 0; i < count; i++) out[i] = hashOf(own, words, i * width, width) >>> shift
+    if (slots.length > maxCachedSlots) for (let i = 0; i < count; i++) touched[0] ^= slots[out[i]]
     for (let i = 0, from = 0; i < count; i++, from += width) {
-      // Rows often come in runs of one key.
-      if (width === 1 && i > 0 && own[i] === own[i - 1]) {
-        out[i] = out[i - 1]
-        continue
+      const first = own[from]
+      let at = out[i]
+      let number = slots[at] - 1
+      for (; number >= 0; number = slots[(at = (at + 1) & mask)] - 1) {
+        if (keys[number * width] !== first) continue
+        let k = 1
+        while (k < width && keys[number * width + k] === own[from + k]) k++
+        if (k === width) break
       }
-      const at = this.#slotOf(from)
-      if (slots[at] === 0 && adds) {
-        for (let k = 0; k < width; k++) keys[this.count * width + k] = own[from + k]
-        slots[at] = ++this.count
+      if (number < 0 && adds) {
+        for (let k = 0; k < width; k++) keys[size * width + k] = own[from + k]
+        number = size++
+        slots[at] = size
       }
-      out[i] = slots[at] - 1
+      out[i] = number
     }
+    this.count = size
   }
 
   /** Returns the slot of the key that begins at `codes[from]`, or the free one that it would take. */
@@ -164,7 +198,7 @@ export class KeyTable {
     const keys = this.#keys
     const slots = this.#slots
     const own = codes
-    for (let at = hashOf(words, from, width) >>> this.#shift; ; at = (at + 1) & (slots.length - 1)) {
+    for (let at = hashOf(own, words, from, width) >>> this.#shift; ; at = (at + 1) & (slots.length - 1)) {
       const start = (slots[at] - 1) * width
       if (start < 0) return at
       let k = 0
@@ -178,20 +212,48 @@ export class KeyTable {
     const slots = (this.#slots = new Int32Array(2 ** (32 - this.#shift)))
     const own = new Int32Array(this.#keys.buffer)
     for (let n = 0; n < this.count; n++) {
-      let at = hashOf(own, n * this.#width, this.#width) >>> this.#shift
+      let at = hashOf(this.#keys, own, n * this.#width, this.#width) >>> this.#shift
       while (slots[at] !== 0) at = (at + 1) & (slots.length - 1)
       slots[at] = n + 1
     }
   }
 }
 
-function hashOf(words: Int32Array, from: number, width: number): number {
+/** Multiplying by the golden ratio spreads consecutive integers without collisions. @param words the same memory as `codes` */
+function hashOf(codes: Float64Array, words: Int32Array, from: number, width: number): number {
   let hash = 0
-  for (let at = 2 * from; at < 2 * (from + width); at += 2) {
-    hash = Math.imul(hash ^ words[at + 1] ^ Math.imul(words[at] ^ (words[at] >>> 16), 0x85ebca6b), 0x9e3779b1)
-    hash = Math.imul(hash ^ (hash >>> 15), 0xc2b2ae35)
+  for (let at = from; at < from + width; at++) {
+    const code = codes[at] >= nullCode ? codes[at] / nullCode : codes[at]
+    let word = code | 0
+    if (word !== code) {
+      word = words[2 * at + 1] ^ Math.imul(words[2 * at] ^ (words[2 * at] >>> 16), 0x85ebca6b)
+      word = Math.imul(word ^ (word >>> 15), 0xc2b2ae35)
+    }
+    hash = Math.imul((hash ^ (hash >>> 15)) + word, 0x9e3779b1)
   }
   return hash
+}
+
+/** Returns the distinct rows of keys that all have small dictionaries, and each row's position among them. `isOrdered`: in the order of their first rows. */
+function combinations(
+  keys: readonly Vector[],
+  count: number,
+  arena: Arena,
+  isOrdered: boolean,
+): { keys: Vector[]; codes: Int32Array } | undefined {
+  let size = 1
+  for (const { entries } of keys) size *= entries?.count ?? count
+  if (4 * size > count) return undefined
+  if (keys.length === 1 && !isOrdered) return { keys: [keys[0].entries!], codes: keys[0].codes }
+  const [own, places, rows] = [arena.integers().fill(0, 0, count), arena.integers().fill(-1, 0, size), arena.integers()]
+  for (const { entries, codes } of keys)
+    for (let i = 0, base = entries!.count; i < count; i++) own[i] = own[i] * base + codes[i]
+  let found = 0
+  for (let i = 0; i < count; i++) {
+    if (places[own[i]] < 0) rows[(places[own[i]] = found++)] = i
+    own[i] = places[own[i]]
+  }
+  return { keys: keys.map((key) => key.take(rows, found, arena)), codes: own }
 }
 
 /** Returns the first row of each key that `insert` has just added, after the `known` ones. */

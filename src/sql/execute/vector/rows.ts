@@ -173,8 +173,13 @@ export class RowCursor {
   }
 
   load({ r }: Execution, goal: number): void {
-    if (this.at >= this.#to) this.#decode(goal)
     const registers = this.#registers
+    if (this.count === 1) {
+      for (let k = 0; k < registers.length; k++) r[registers[k]] = this.#batch!.column(registers[k]).valueAt(0)
+      this.at++
+      return
+    }
+    if (this.at >= this.#to) this.#decode(goal)
     const columns = this.#columns
     const row = this.at++ - this.#from
     for (let k = 0; k < registers.length; k++) r[registers[k]] = columns[k][row]

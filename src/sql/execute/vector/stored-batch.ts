@@ -163,13 +163,16 @@ export class StoredBatch extends Batch {
     const { access } = this.#source
     const places = this.#locate()
     const entries = new Vector(count)
-    const slabs: Slab[] = newValues(count)
+    const slabs: Slab[] = []
     const [starts, ends, codes] = [arena.integers(), arena.integers(), arena.integers()]
     entries.bytes = { type: access.types[column - 1], slabs, starts, ends }
     let size = 0
     let dictionary: StringColumn | undefined
     let known: Int32Array | undefined
     let nullEntry = -1
+    let isCoded = false
+    /** Set if all strings of that dictionary are entries, from this one on. */
+    let first = -1
     for (let s = 0, from = 0; s < this.#slabs.length; from = this.#ends[s++]) {
       const slab = this.#slabs[s]
       const to = this.#ends[s]
@@ -188,7 +191,22 @@ export class StoredBatch extends Batch {
       if (stored.isNumbers) return undefined
       const { nulls, offset, bounds, codes: own } = stored
       const isShared = own !== undefined && stored.size <= codes.length
-      if (isShared && stored !== dictionary) known = (known ?? arena.integers()).fill(-1, 0, (dictionary = stored).size)
+      if (isShared && stored !== dictionary) {
+        dictionary = stored
+        first = nulls === undefined && 8 * stored.size <= to - from ? size : -1
+        if (first < 0) known = (known ?? arena.integers()).fill(-1, 0, stored.size)
+        else
+          for (let string = 0; string < stored.size; string++, size++) {
+            slabs[size] = stored.slab
+            starts[size] = offset + bounds[string]
+            ends[size] = offset + bounds[string + 1]
+          }
+      }
+      if (isShared && first >= 0) {
+        for (let i = from; i < to; i++) codes[i] = first + own[places[i]]
+        isCoded = true
+        continue
+      }
       for (let i = from; i < to; i++) {
         const row = places[i]
         if (nulls !== undefined && nulls[row] !== 0) {
@@ -212,7 +230,7 @@ export class StoredBatch extends Batch {
       }
     }
     entries.count = size
-    return size === count ? entries : codedVector(entries, codes, count)
+    return size === count && !isCoded ? entries : codedVector(entries, codes, count)
   }
 
   #values(column: number): Vector {
@@ -365,7 +383,7 @@ function addMissing(value: Value, entries: Vector, from: number, to: number, are
   const stored = new ByteWriter(16)
   if (value === null) nullsOf(entries, arena).fill(1, from, to)
   else type.store(value, stored)
-  slabs.fill(stored.slab, from, to)
+  for (let i = from; i < to; i++) slabs[i] = stored.slab
   starts.fill(0, from, to)
   ends.fill(stored.length, from, to)
 }

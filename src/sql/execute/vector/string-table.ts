@@ -3,17 +3,28 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import type { Slab } from '../../../storage/index.ts'
 import { withRoom } from './column-store.ts'
 
+/** Estimate: a table of up to this many keys is emptied and used again, since allocating its arrays would double a short statement's time. */
+export const maxKeptKeys = 32
+
 export class StringTable {
   count = 0
-  readonly #text = new ByteWriter(256)
+  readonly #text = new ByteWriter(512)
   /** String n ends at `ends[n + 1]`. */
-  #ends = new Int32Array(16)
+  #ends = new Int32Array(maxKeptKeys + 2)
   /** Pairs of a hash and a number + 1, by open addressing. At most half are used. */
-  #slots = new Int32Array(16)
+  #slots = new Int32Array(4 * maxKeptKeys)
 
   /** About how much memory it takes. */
   get size(): number {
     return this.#text.length + 28 * this.count
+  }
+
+  /** Returns false if it has grown, and is better dropped. */
+  clear(): boolean {
+    if (this.count > maxKeptKeys || this.#text.length > 512) return false
+    this.count = this.#text.length = 0
+    this.#slots.fill(0)
+    return true
   }
 
   /** Returns -1 for an unknown string, unless it `adds` it. */

@@ -2,6 +2,7 @@
 import type { FunctionCode } from '../../functions/function.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Eval, Execution } from '../execution.ts'
+import type { KeySet } from './key-set.ts'
 
 export interface Term {
   readonly eval: Eval
@@ -15,6 +16,12 @@ export interface Term {
   reads?: readonly number[] | undefined
 }
 
+export interface Membership {
+  readonly arg: Term
+  readonly type: Type
+  readonly set: (x: Execution) => KeySet
+}
+
 export type Shape =
   /** A built-in function. `name` is its source in pg_proc, if its usual meaning holds for these arguments. */
   | {
@@ -23,6 +30,8 @@ export type Shape =
       readonly code: FunctionCode
       readonly args: readonly Term[]
       readonly strict: boolean
+      /** Its result has a fixed width. */
+      readonly isScalar: boolean
     }
   /** A strict step. */
   | { readonly kind: 'map'; readonly map: (value: Value, x: Execution) => Value; readonly arg: Term }
@@ -36,6 +45,13 @@ export type Shape =
       readonly results: readonly Term[]
       readonly otherwise: Term
     }
+  /** An uncorrelated subquery, or a test of membership in its rows. It suspends only until `isReady`. */
+  | {
+      readonly kind: 'subquery'
+      readonly isReady: (x: Execution) => boolean
+      readonly eval: Eval
+      readonly member?: Membership
+    }
   /** `= ANY` of a list that does not depend on the row. */
   | { readonly kind: 'in'; readonly arg: Term; readonly list: Term; readonly type: Type; readonly element: Type }
 
@@ -44,6 +60,8 @@ export interface Expression {
   readonly uses: ReadonlySet<number>
   /** Set if it neither suspends nor has effects, so that it may be computed ahead, or twice. */
   readonly term?: Term | undefined
+  /** Set instead if that holds once its subqueries have run. */
+  readonly laterTerm?: Term | undefined
 }
 
 export function registerExpression(register: number): Expression {

@@ -3,7 +3,7 @@
  *
  *   numbers   doubles with NULL flags: exact integers, floats other than NaN, booleans, or coefficients of one scale
  *   bytes     where the stored values lie
- *   codes     positions in a vector of `entries`, all of which are used. A constant has one entry
+ *   codes     positions in a vector of `entries`, some of which may be unused. A constant has one entry
  *   values    as in registers
  */
 import type { Slab } from '../../../storage/index.ts'

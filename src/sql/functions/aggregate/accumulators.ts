@@ -209,15 +209,10 @@ for (const type of ['float4', 'float8']) {
   byKey[`min(${type})`] = floatExtreme(false)
   byKey[`max(${type})`] = floatExtreme(true)
 }
-const largest = extreme(true)
-const smallest = extreme(false)
+const [largest, smallest] = [extreme(true), extreme(false)]
+for (const type of ordered) Object.assign(byKey, { [`max(${type})`]: largest, [`min(${type})`]: smallest })
 
-/** Undefined for aggregates that need more than doubles. */
+/** Takes a name with argument types. Returns undefined for aggregates that need more than doubles. */
 export function accumulatorOf(key: string): Accumulator | undefined {
-  if (key.startsWith('count(')) return count
-  const known = byKey[key]
-  if (known !== undefined) return known
-  const [, name, argument] = /^(min|max)\((\w+)\)$/.exec(key) ?? []
-  if (argument === undefined || !ordered.has(argument)) return undefined
-  return name === 'max' ? largest : smallest
+  return key.startsWith('count(') ? count : byKey[key]
 }

@@ -78,6 +78,7 @@ export interface Compiled {
   readonly node: Node
   /** The node, if batches may compute it. */
   readonly term: Term | undefined
+  readonly laterTerm: Term | undefined
 }
 
 /** Remembers the order of the additions, so that each subexpression can tell its own. */
@@ -95,6 +96,10 @@ export class Collector {
   readonly uses = new RegisterLog()
   suspends = false
   volatile = false
+  /** Counts its uncorrelated subqueries, which `suspends` and `volatile` leave out. */
+  subqueries = 0
+  /** Some subquery stands where only a closure can reach it. */
+  hidesSubquery = false
   operations = 0
   journal: Journal | undefined
 
@@ -109,6 +114,9 @@ export class Collector {
 export function compile(scope: PlanScope, expr: Expr): Compiled {
   const c = new Collector()
   const node = build(scope, expr, c)
+  const term =
+    c.suspends || c.volatile || c.hidesSubquery || c.operations > knobs.maxVectorOperations ? undefined : node
+  if (c.subqueries > 0) c.suspends = c.volatile = true
   scope.builder.noteUses(c.uses)
   const tiers = tiered(node, c.operations, scope.builder.context.planning?.compileThreshold)
   const whole = c.suspends && c.journal !== undefined ? c.journal.whole(tiers) : tiers
@@ -121,7 +129,8 @@ export function compile(scope: PlanScope, expr: Expr): Compiled {
     suspends: c.suspends,
     volatile: c.volatile,
     node,
-    term: c.suspends || c.volatile || c.operations > knobs.maxVectorOperations ? undefined : node,
+    term: c.subqueries > 0 ? undefined : term,
+    laterTerm: term,
   }
 }
 
@@ -137,7 +146,7 @@ export function computeBelow(scope: PlanScope, expr: Expr, below: Computation[],
   below.push({ eval: value, register, uses: c.uses, suspends: true })
   const uses = new Set<number>()
   const node = fromRegister(register, { uses })
-  return { ...c, eval: node.eval, node, term: node, register, uses, suspends: false }
+  return { ...c, eval: node.eval, node, term: node, laterTerm: node, register, uses, suspends: false }
 }
 
 export interface Node extends Term {
@@ -172,17 +181,19 @@ function build(scope: PlanScope, expr: Expr, c: Collector): Node {
   const parts: Node[] = []
   const { log } = c.uses
   const firstRead = log.length
+  const { subqueries } = c
   const built = buildKind(scope, expr, c, (e) => {
     const part = build(scope, e, c)
     parts.push(part)
     return part
   })
   const node = withVectorBounds(expr, built)
+  if (node.shape === undefined && c.subqueries > subqueries) c.hidesSubquery = true
   if (node.constant !== undefined || node.once || parts.includes(node)) return node
   if (node.shape === undefined && node.register === undefined) node.reads ??= [...new Set(log.slice(firstRead))]
   if (parts.length > 0) c.operations++
   if (parts.some((p) => p.constant === undefined) || !isImmutable(scope, expr))
-    return !c.suspends && isSteady(scope, expr, parts)
+    return !c.suspends && c.subqueries === 0 && isSteady(scope, expr, parts)
       ? oncePerExecution(scope, node, builder.sessionReads > sessionReads)
       : node
   // All it is made of is known: so is the result, unless it raises, which is left to the time it runs.
@@ -304,11 +315,13 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
       return buildDomain(scope, expr, c, sub)
     case 'anyall':
       return buildAnyAll(scope, expr, sub, c)
-    case 'sublink':
-      c.suspends = true
-      c.volatile = true
-      if ((expr.operators?.[0] ?? 0) >= firstUserOid) return userOperatorSublink(scope, expr, sub, c)
-      return c.once(compileSublink(scope, expr, sub, c.uses))
+    case 'sublink': {
+      const isUsers = (expr.operators?.[0] ?? 0) >= firstUserOid
+      const node = isUsers ? undefined : compileSublink(scope, expr, sub, c.uses)
+      if (node?.shape === undefined) c.suspends = c.volatile = true
+      else c.subqueries++
+      return node === undefined ? userOperatorSublink(scope, expr, sub, c) : c.once(node)
+    }
     case 'sqlvalue':
       return buildSqlValue(scope, expr)
     case 'nextval': {
@@ -516,7 +529,15 @@ export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector
   if (row.volatility === 'v') return c.once(guarded(node))
   const isUsual = code === plain && !(row.source.startsWith('text') && foldingOf(scope, expr.args) !== undefined)
   const name = isUsual ? row.source : undefined
-  if (!node.missing) node.shape = { kind: 'call', name, code, args, strict: row.strict }
+  if (!node.missing)
+    node.shape = {
+      kind: 'call',
+      name,
+      code,
+      args,
+      strict: row.strict,
+      isScalar: typeOf(scope, expr.type).storage !== 'bytes',
+    }
   return node
 }
 

@@ -14,6 +14,8 @@ import { DbError, END, ROW } from '../../../base/index.ts'
 import { deferred } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type Operator, suspended } from '../../execute/execution.ts'
 import { isDry, requireRealRun } from '../../execute/speculation.ts'
+import { KeySet } from '../../execute/vector/key-set.ts'
+import type { Shape } from '../../execute/vector/term.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, SubLink } from '../../query.ts'
 import { arrayOf, isTrueArray, mostFilled, tooLarge } from '../../types/container/array.ts'
@@ -115,7 +117,7 @@ function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & 
 export function compileSublink(scope: PlanScope, expr: SubLink, sub: Build, uses: Set<number>): Node {
   const made = scope.sublinks.get(expr) ?? makeSublink(scope, expr, sub)
   for (const u of made.uses) uses.add(u)
-  return { eval: made.eval }
+  return { eval: made.eval, shape: made.shape }
 }
 
 function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
@@ -126,17 +128,24 @@ function makeSublink(scope: PlanScope, expr: SubLink, sub: Build): SublinkCode {
   const { outputs, plan } = planSub(scope, expr, uses)
   const counters = runCounters(scope, expr.query)
   const correlated = counters === undefined
+  const runsOnce = counters?.length === 0 && builder.context.reads === undefined
+  if (counters !== undefined && expr.left?.length === 1 && isHashable(expr)) {
+    const { eval: test, shape } = membership(scope, expr, sub(expr.left[0]), outputs[0], plan, counters)
+    return { eval: test, uses, shape: runsOnce ? shape : undefined }
+  }
   const compute = computation(scope, expr, sub, outputs, plan, counters)
   if (expr.left !== undefined || (correlated && builder.unsteady > unsteady)) return { eval: compute, uses }
   const readsSession = correlated && builder.sessionReads > sessionReads
-  const made = {
-    eval: remembered(
-      builder,
-      counters?.length === 0 ? asInput(scope, expr, compute) : compute,
-      counters ?? [...uses],
-      readsSession,
-    ),
+  const value = remembered(
+    builder,
+    counters?.length === 0 ? asInput(scope, expr, compute) : compute,
+    counters ?? [...uses],
+    readsSession,
+  )
+  const made: SublinkCode = {
+    eval: value,
     uses,
+    shape: runsOnce ? { kind: 'subquery', isReady: value.isReady, eval: value } : undefined,
   }
   // A condition is compiled for each partition and index. They must share one run of a volatile or locking subquery.
   scope.sublinks.set(expr, made)
@@ -177,11 +186,16 @@ function assignedColumn(scope: PlanScope, expr: SubLink): SublinkCode {
 }
 
 /** Caches the last value until one of the registers changes or, with `readsSession`, the session's epoch does. */
-function remembered(builder: PlanBuilder, compute: Eval, registers: readonly number[], readsSession = false): Eval {
+function remembered(
+  builder: PlanBuilder,
+  compute: Eval,
+  registers: readonly number[],
+  readsSession = false,
+): Eval & { isReady(x: Execution): boolean } {
   const epoch = readsSession ? builder.allocate() : -1
   const kept = builder.allocate()
   const last = builder.allocate()
-  return (x) => {
+  const read: Eval = (x) => {
     const { r } = x
     let same = r[kept] !== undefined && (epoch < 0 || r[epoch] === x.session.epoch.value)
     for (let i = 0; same && i < registers.length; i++) same = Object.is(r[registers[i]], r[last][i])
@@ -193,6 +207,7 @@ function remembered(builder: PlanBuilder, compute: Eval, registers: readonly num
     for (let i = 0; i < registers.length; i++) r[last][i] = r[registers[i]]
     return r[kept]
   }
+  return Object.assign(read, { isReady: (x: Execution) => x.r[kept] !== undefined })
 }
 
 function computation(
@@ -272,6 +287,49 @@ function array(scope: PlanScope, expr: SubLink, plan: SubPlan, output: number): 
   }
 }
 
+function isHashable({ link, test, operators }: SubLink): boolean {
+  return link === 'any' && test === '=' && operators!.every((o) => operatorByOid(o)?.canHash)
+}
+
+/** `IN` for one column. */
+function membership(
+  scope: PlanScope,
+  expr: SubLink,
+  arg: Node,
+  output: number,
+  plan: SubPlan,
+  counters: readonly number[],
+): { eval: Eval; shape: Shape } {
+  const [[left], [right]] = [expr.left!, scalarOutputs(expr)]
+  const [type, element] = [equalityType(scope, left, right), equalityType(scope, right, left)]
+  const bytes = scope.builder.allocate()
+  const build = (x: Execution): KeySet => {
+    plan.run(
+      x,
+      () => {
+        x.shrink(x.r[bytes] ?? 0)
+        x.r[bytes] = 0
+        plan.partial = []
+      },
+      () => {
+        const added = 56 + valueBytes(x.r[output])
+        x.r[bytes] += added
+        x.grow(added)
+        return plan.partial.push(x.r[output]) > 0
+      },
+    )
+    const set = new KeySet(plan.partial, element)
+    plan.partial = undefined
+    return set
+  }
+  const set = remembered(scope.builder, build, counters)
+  const test: Eval = (x) => {
+    const members: KeySet = set(x)
+    return !members.isEmpty && members.testOne(arg.eval(x), type)
+  }
+  return { eval: test, shape: { kind: 'subquery', isReady: set.isReady, eval: test, member: { arg, type, set } } }
+}
+
 function quantified(
   scope: PlanScope,
   expr: SubLink,
@@ -282,7 +340,7 @@ function quantified(
 ): Eval {
   const left = expr.left!.map((e) => sub(e).eval)
   const any = expr.link === 'any'
-  if (counters !== undefined && any && expr.test === '=' && expr.operators!.every((o) => operatorByOid(o)?.canHash)) {
+  if (counters !== undefined && isHashable(expr)) {
     const types = (own: readonly Expr[], other: readonly Expr[]) => own.map((e, i) => equalityType(scope, e, other[i]))
     const right = scalarOutputs(expr)
     return hashed(types(expr.left!, right), types(right, expr.left!), left, outputs, plan, scope, counters)
@@ -405,7 +463,7 @@ function single(
   return (l, r, x) => (l[0] === null || r[0] === null ? null : code(l[0], r[0], x.types))
 }
 
-interface KeySet {
+interface RowSet {
   readonly keys: Set<any>
   /** Some row had a NULL in it. */
   hasNull: boolean
@@ -415,7 +473,7 @@ interface KeySet {
 }
 
 /** Whether some row equals the values as far as neither has a NULL. */
-function mayEqual(set: KeySet, keys: readonly any[]): boolean {
+function mayEqual(set: RowSet, keys: readonly any[]): boolean {
   return set.rows.some((row) => row.every((k, i) => k === null || keys[i] === null || k === keys[i]))
 }
 
@@ -429,12 +487,10 @@ function hashed(
   counters: readonly number[],
 ): Eval {
   const bytes = scope.builder.allocate()
-  const one = outputs.length === 1
   const keysOf = (types: readonly Type[], values: readonly Value[]): any[] =>
     values.map((v, i) => (v === null ? null : String(types[i].key(v))))
-  const keyOf = (types: readonly Type[], values: readonly Value[]): any =>
-    one ? types[0].key(values[0]) : JSON.stringify(keysOf(types, values))
-  const build = (x: Execution): KeySet => {
+  const keyOf = (types: readonly Type[], values: readonly Value[]): any => JSON.stringify(keysOf(types, values))
+  const build = (x: Execution): RowSet => {
     plan.run(
       x,
       () => {
@@ -443,12 +499,12 @@ function hashed(
         plan.partial = { keys: new Set(), hasNull: false, empty: true, rows: [] }
       },
       () => {
-        const set = plan.partial as KeySet
+        const set = plan.partial as RowSet
         set.empty = false
         const values = outputs.map((o) => x.r[o])
         if (values.includes(null)) set.hasNull = true
         else set.keys.add(keyOf(rightTypes, values))
-        if (!one) set.rows.push(keysOf(rightTypes, values))
+        set.rows.push(keysOf(rightTypes, values))
         const added = rowBytes(values)
         x.r[bytes] += added
         x.grow(added)
@@ -459,11 +515,11 @@ function hashed(
   }
   const setOf = remembered(scope.builder, build, counters)
   return (x) => {
-    const set: KeySet = setOf(x)
+    const set: RowSet = setOf(x)
     if (set.empty) return false
     const values = left.map((e) => e(x))
-    if (values.includes(null)) return one || mayEqual(set, keysOf(leftTypes, values)) ? null : false
+    if (values.includes(null)) return mayEqual(set, keysOf(leftTypes, values)) ? null : false
     if (set.keys.has(keyOf(leftTypes, values))) return true
-    return set.hasNull && (one || mayEqual(set, keysOf(leftTypes, values))) ? null : false
+    return set.hasNull && mayEqual(set, keysOf(leftTypes, values)) ? null : false
   }
 }

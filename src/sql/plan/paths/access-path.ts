@@ -272,6 +272,7 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
   const { sessionReads, batchRows } = scope.builder
   const filter = conditions.length === 0 ? undefined : compileAll(conditions)
   const parts = filter?.parts ?? []
+  const isWhole = parts.every((part) => part.laterTerm !== undefined)
   const end = parts.findIndex((part) => part.term === undefined)
   const isVectorized = knobs.batchExecution && read >= batchRows
   if (isVectorized) probe('batchExecution')
@@ -287,7 +288,11 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
     carried: scope.carried?.entry === rel.entry ? scope.carried : undefined,
     remote: undefined,
     batch: isVectorized
-      ? new ScanFilter(end < 0 ? parts : parts.slice(0, end), end < 0, scope.builder.sessionReads > sessionReads)
+      ? new ScanFilter(
+          parts.slice(0, end < 0 ? undefined : end),
+          isWhole ? parts.slice(end < 0 ? parts.length : end) : undefined,
+          scope.builder.sessionReads > sessionReads,
+        )
       : undefined,
   }
 }

@@ -75,19 +75,17 @@ export const executorKnobs = {
   rowStoreBlockBytes: threshold(32 * 1024, 64),
   /** Rows that a window operator buffers between two checks of the time slice. */
   windowRowsPerClockCheck: threshold(1024, 1),
-  /** Rows that a sort merges between two checks of the time slice. */
-  sortRowsPerClockCheck: threshold(1024, 2),
   /** Up to this many rows, key vectors cost a sort more than they save. */
   maxPlainSortRows: threshold(16, 1, 1e9),
-  /** From this many rows on, a radix sort comes first. */
-  minRadixSortRows: threshold(2048, 2, 1e9),
+  /** Up to this many rows that tie in a key are ordered by comparisons. */
+  maxComparedTies: threshold(6, 1),
   /** Rows from which a sort of collated text ranks its characters for abbreviated keys. */
   minCollatedKeyRows: threshold(256, 4),
-  /** Moves between two clock checks after which an insertion sort gives way to a merge sort. */
-  maxInsertionSortMoves: threshold(4096, 4),
+  /** From this many rows on, keys are sorted by radix passes. */
+  minRadixSortRows: threshold(24, 2, 1e9),
   /** Buffer of a sort that has exceeded work_mem. */
   spilledSortBufferBytes: threshold(1 << 20, 4096),
-  /** Sort keys that are packed between two checks of the time slice. */
+  /** Rows that a sort handles between two checks of the time slice. */
   sortKeysPerClockCheck: threshold(4096, 2),
   /** Bytes that rows beyond a limit may take before they are dropped: embeddings are large. */
   topSortSlackBytes: threshold(1 << 20, 0),

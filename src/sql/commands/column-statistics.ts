@@ -3,7 +3,7 @@
 import { knobs, type Steps, YIELD } from '../../base/index.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
 import { hasKeys, hasPart } from '../catalog/stored-constants.ts'
-import { KeySort } from '../execute/operators/incremental-sort.ts'
+import { abbreviatedKey, KeySort } from '../execute/operators/incremental-sort.ts'
 import type { CatalogAccess, Waiting } from '../session/contexts.ts'
 import { abbreviatesIntegers, abbreviatorOf } from '../types/abbreviation.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
@@ -46,7 +46,7 @@ function* sorted(session: Waiting, sort: KeySort): Steps<Int32Array> {
     },
   }
   while (sort.step(slice) === YIELD) yield YIELD
-  return sort.order
+  return Int32Array.from(sort.order)
 }
 
 interface Grouping {
@@ -71,7 +71,7 @@ function groupingBySort(valueAt: (row: number) => Value, sampled: number, type: 
       keys[count++] = abbreviate(value)
     },
     *finish(session) {
-      const order = yield* sorted(session, new KeySort(count, (i) => keys[i], compare))
+      const order = yield* sorted(session, new KeySort(count, [abbreviatedKey((i) => keys[i], compare)]))
       const counts = new Int32Array(count)
       let size = 0
       yield* inSlices(session, count, (i) => {
@@ -100,7 +100,7 @@ function groupingByHash(sampled: number, type: Type): Grouping {
       if (!isOrdered) return { size, counts, value: (group) => values[group] }
       const abbreviate = abbreviatorOf(type) ?? (() => 0)
       const compare = (a: number, b: number): number => type.compare(values[a], values[b])
-      const order = yield* sorted(session, new KeySort(size, (i) => abbreviate(values[i]), compare))
+      const order = yield* sorted(session, new KeySort(size, [abbreviatedKey((i) => abbreviate(values[i]), compare)]))
       return { size, counts: order.map((group) => counts[group]), value: (group) => values[order[group]] }
     },
   }

@@ -68,3 +68,14 @@ export function abbreviatorOf(type: Type): Abbreviate | undefined {
 export function abbreviatesIntegers(type: Type): boolean {
   return abbreviatorOf(type) === ofNumber
 }
+
+/** 'number': doubles or coefficients order the values. 'text': so do their stored bytes, or their code points. 'padded': after trimming. */
+export function sortFormOf(type: Type): 'number' | 'text' | 'padded' | undefined {
+  const abbreviate = abbreviatorOf(type)
+  if (abbreviate === undefined) return undefined
+  return abbreviate === ofNumber || abbreviate === ofNumeric
+    ? 'number'
+    : abbreviate === ofPaddedText
+      ? 'padded'
+      : 'text'
+}

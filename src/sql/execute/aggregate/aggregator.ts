@@ -1,12 +1,13 @@
 /** One aggregate call for all groups: its FILTER, DISTINCT and ORDER BY, around its states. */
-import { END, knobs, type Step, YIELD } from '../../../base/index.ts'
+import { END, type Step, YIELD } from '../../../base/index.ts'
 import { int4Oid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { plainContext, type Type, type Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { keyPart } from '../operators/distinct.ts'
 import { KeySort } from '../operators/incremental-sort.ts'
-import { abbreviationsOf, cellOrder } from '../operators/sort-order.ts'
+import { keyColumn, NumberKey } from '../operators/sort-keys.ts'
+import { cellOrder } from '../operators/sort-order.ts'
 import type { Arena } from '../vector/arena.ts'
 import type { Batch } from '../vector/batch.ts'
 import { ColumnStore, withRoom } from '../vector/column-store.ts'
@@ -146,22 +147,11 @@ export class Aggregator {
   sort(x: Execution): Step {
     const { order, direct, args } = this.#call
     if (this.#order !== undefined || this.#keptCount === 0) return END
-    const groups = this.#keptGroups
-    const keys = this.#kept.slice(direct === undefined ? args.length : 0).map((column) => column.boxed())
-    const orders = order.map(cellOrder)
-    const compare = (a: number, b: number): number => {
-      let difference = groups[a] - groups[b]
-      for (let k = 0; k < orders.length && difference === 0; k++) difference = orders[k](keys[k][a], keys[k][b])
-      return difference
-    }
-    if (this.#keptCount <= knobs.maxPlainSortRows) {
-      this.#order = Array.from({ length: this.#keptCount }, (_, row) => row).sort(compare)
-      return END
-    }
-    const byGroup = groups.subarray(0, this.#keptCount).some((group) => group > 0) ? 1 : 0
-    const abbreviations = [...(byGroup ? [{ abbreviate: Number, isInteger: true }] : []), ...abbreviationsOf(order)]
-    const cell = (row: number, key: number): Value => (key < byGroup ? groups[row] : keys[key - byGroup][row])
-    this.#sort ??= new KeySort(this.#keptCount, cell, compare, abbreviations)
+    const first = direct === undefined ? args.length : 0
+    this.#sort ??= new KeySort(this.#keptCount, [
+      new NumberKey(this.#keptGroups),
+      ...order.map((key, k) => keyColumn(this.#kept[first + k], key)),
+    ])
     if (this.#sort.step(x) === YIELD) return YIELD
     this.#order = this.#sort.order
     return END
@@ -194,6 +184,12 @@ export class Aggregator {
     if (width === 1 && !hypothetical) {
       const value = kept[0].valueAt(row)
       if (!strict || value !== null) states[group] = code.step(states[group], value)
+      return
+    }
+    if (width === 2 && !hypothetical) {
+      const a = kept[0].valueAt(row)
+      const b = kept[1].valueAt(row)
+      if (!strict || (a !== null && b !== null)) states[group] = code.step(states[group], a, b)
       return
     }
     const values: Value[] = []

@@ -6,8 +6,12 @@ import { withOrder } from '../../catalog/collation/collated-type.ts'
 import { icuCompare } from '../../catalog/collations.ts'
 import { textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
+import { Arena } from '../vector/arena.ts'
+import { ColumnStore } from '../vector/column-store.ts'
+import { valueVector } from '../vector/vector.ts'
 import { KeySort } from './incremental-sort.ts'
-import { abbreviationsOf, cellOrder } from './sort-order.ts'
+import { keyColumn } from './sort-keys.ts'
+import { cellOrder } from './sort-order.ts'
 
 const seed = process.env.SEED ?? '1'
 const random = new SimRandom(seed)
@@ -28,9 +32,11 @@ function sortWords(locale: string, letters: string, prefix: string, maxLength: n
   const ofRows = (a: number, b: number): number => order(texts[a], texts[b])
   const expected = [...texts.keys()].sort(ofRows)
   comparisons = 0
-  const sort = new KeySort(texts.length, (row) => texts[row], ofRows, abbreviationsOf([key]))
+  const column = new ColumnStore()
+  column.append(valueVector(texts), new Arena())
+  const sort = new KeySort(texts.length, [keyColumn(column, key)])
   while (sort.step({ spent: true }) !== END);
-  assert.deepEqual([...sort.order], expected, locale)
+  assert.deepEqual(Array.from(sort.order), expected, locale)
   return comparisons / texts.length
 }
 

@@ -1,166 +1,348 @@
 /**
- * A stable merge sort that works in time slices. It moves a vector of abbreviated keys and one of row numbers, and
- * looks at rows only where their keys tie.
+ * A stable sort of row numbers that works in time slices: a most-significant-digit radix sort by the doubles of the first
+ * key. Each run of ties goes on with the key's next piece, or with the next key. Comparisons settle what doubles cannot.
  *
- * Not here: what the rows are (sort.ts), runs on disk.
+ * Not here: how columns become doubles (sort-keys.ts), runs on disk (sort-runs.ts).
  */
 
 import { END, knobs, type Step, YIELD } from '../../../base/index.ts'
-import type { Value } from '../../types/type.ts'
-import { type KeyAbbreviation, packKeys, presort, type Slice } from './sort-keys.ts'
 
-const abbreviated: readonly KeyAbbreviation[] = [{ abbreviate: (key) => key, isInteger: false }]
+export interface Slice {
+  readonly spent: boolean
+}
+
+/** What equal doubles tell about their values. 'continues': the next depth tells more. */
+export type Tie = 'equal' | 'continues' | 'unknown'
+
+/** One key of all rows, in the direction of the sort. */
+export interface KeyColumn {
+  compare(a: number, b: number): number
+  /** Runs once, before the first `fill`. */
+  prepare?(slice: Slice): Work
+  /** Sets `keys[i]` to the double of row `order[i]`, which is never NaN. */
+  fill(keys: Float64Array, order: Int32Array, from: number, to: number, depth: number): void
+  tie(key: number): Tie
+  /** The doubles may contradict `compare`. */
+  readonly isEstimate?: boolean
+}
+
+/** @param abbreviate see types/abbreviation.ts */
+export function abbreviatedKey(abbreviate: (row: number) => number, compare: KeyColumn['compare']): KeyColumn {
+  return {
+    compare,
+    fill(keys, order, from, to) {
+      for (let i = from; i < to; i++) keys[i] = abbreviate(order[i])
+    },
+    tie: () => 'unknown',
+  }
+}
+
+type Work = Generator<void, void, void>
+
+/** Estimate: the memory that sorting takes for each row. */
+export const sortBytesPerRow = 24
+/** Limit: the buckets of one pass, whose counters fit the first-level cache. */
+const maxBuckets = 2048
+/** Limit: an insertion sort takes quadratic time. */
+const maxInsertedKeys = 32
+/** Limit: nested passes, after which comparisons take over. */
+const maxDepth = 32
+
+/** Where each bucket of a pass starts, or ends once the rows are distributed. Infinite keys have the outer two. */
+interface Buckets {
+  least: number
+  most: number
+  scale: number
+  last: number
+  isSorted: boolean
+  readonly bounds: Int32Array
+}
+
 const noKeys = new Float64Array(0)
+const noRows = new Int32Array(0)
 
 export class KeySort {
   /** The row numbers in sorted order, once `step` has returned END. */
-  order: Int32Array
-  #keys: Float64Array
-  #nextOrder: Int32Array
-  #nextKeys: Float64Array
-  #preparing: Generator<void, void, void> | undefined
-  readonly #abbreviations: readonly KeyAbbreviation[]
-  readonly #cell: (row: number, key: number) => Value
-  #compare: (a: number, b: number) => number
-  /** Set while the keys may contradict `#compare`: the rows before this one are verified. */
-  #verified: number | undefined
-  /** The length of the sorted runs. */
-  #run = 1
-  /** The merge in progress: the start of its pair of runs, their heads, and the output position. */
-  #pair = 0
-  #left = 0
-  #right = 1
-  #out = 0
+  order: ArrayLike<number> = noRows
+  readonly #count: number
+  readonly #columns: readonly KeyColumn[]
+  /** The number of columns that are prepared. */
+  #prepared = 0
+  #rows = noRows
+  #keys = noKeys
+  #spareRows = noRows
+  #spareKeys = noKeys
+  /** By depth. */
+  #buckets: Buckets[] = []
+  #work: Work | undefined = undefined
+  #slice: Slice | undefined = undefined
+  /** Rows handled since the last look at the clock. */
+  #handled = 0
 
-  /** @param abbreviations of the first keys, whose values `cell` returns. By default it returns the first key's abbreviation. */
-  constructor(
-    count: number,
-    cell: (row: number, key: number) => Value,
-    compare: (a: number, b: number) => number,
-    abbreviations = abbreviated,
-  ) {
-    const scratch = new ArrayBuffer(16 * count)
-    this.#keys = new Float64Array(scratch, 0, count)
-    this.#nextKeys = new Float64Array(scratch, 8 * count, count)
-    const orders = new ArrayBuffer(8 * count)
-    this.order = new Int32Array(orders, 0, count)
-    this.#nextOrder = new Int32Array(orders, 4 * count, count)
-    this.#abbreviations = abbreviations
-    this.#cell = cell
-    this.#compare = compare
+  constructor(count: number, columns: readonly KeyColumn[]) {
+    this.#count = count
+    this.#columns = columns
   }
 
   /** Returns END when the rows are sorted, and YIELD when the slice is used up. */
   step(slice: Slice): Step {
-    const count = this.order.length
-    if (!(this.#preparing ??= this.#prepare(slice)).next().done) return YIELD
-    while (this.#run < count) {
-      this.#merge(Math.min(count, this.#out + knobs.sortRowsPerClockCheck))
-      if (this.#out === count) this.#startPass()
-      if (count > knobs.sortRowsPerClockCheck && slice.spent) return YIELD
+    const count = this.#count
+    if (this.order.length === count) return END
+    if (count <= knobs.maxPlainSortRows) {
+      const order: number[] = []
+      for (let row = 0; row < count; row++) order.push(row)
+      this.order = order.sort((a, b) => this.#compare(a, b, 0))
+      return END
     }
-    for (const { order } = this; this.#verified !== undefined && this.#verified < count; ) {
-      const i = this.#verified++
-      if (this.#keys[i - 1] !== this.#keys[i] && this.#compare(order[i - 1], order[i]) >= 0) return this.#correct(slice)
-      if (i % knobs.sortRowsPerClockCheck === 0 && slice.spent) return YIELD
+    this.#slice = slice
+    if (this.#work === undefined) {
+      const rows = (this.#rows = new Int32Array(count))
+      for (let row = 0; row < count; row++) rows[row] = row
+      const scratch = new ArrayBuffer(20 * count)
+      this.#keys = new Float64Array(scratch, 0, count)
+      this.#spareKeys = new Float64Array(scratch, 8 * count, count)
+      this.#spareRows = new Int32Array(scratch, 16 * count, count)
+      this.#work = this.#sort(0, count, 0, 0)
     }
-    this.#keys = this.#nextKeys = noKeys
+    if (!this.#work.next().done) return YIELD
+    this.order = this.#rows
+    this.#keys = this.#spareKeys = noKeys
+    this.#spareRows = noRows
+    this.#buckets = []
     return END
   }
 
-  /** Merges again without the estimated keys. Runs that are already in order cost one comparison. */
-  #correct(slice: Slice): Step {
-    const compare = this.#compare
-    this.#compare = (a, b) => compare(a, b) || a - b
-    this.#keys.fill(0)
-    this.#verified = undefined
-    this.#run = this.#right = 1
-    return this.step(slice)
+  #isDue(rows: number): boolean {
+    if ((this.#handled += rows) < knobs.sortKeysPerClockCheck) return false
+    this.#handled = 0
+    return this.#slice!.spent
   }
 
-  *#prepare(slice: Slice): Generator<void, void, void> {
-    const { order } = this
-    for (let row = 0; row < order.length; row++) order[row] = row
-    if (yield* packKeys(this.#keys, this.#nextKeys, this.#abbreviations, this.#cell, slice)) this.#verified = 1
-    if (order.length < knobs.minRadixSortRows) return
-    const sorted = yield* presort({ keys: this.#keys, order }, { keys: this.#nextKeys, order: this.#nextOrder }, slice)
-    if (sorted.order !== order) this.#swap()
-    for (let from = 0; from < order.length; from += knobs.sortRowsPerClockCheck) {
-      if (!this.#insert(from, Math.min(order.length, from + knobs.sortRowsPerClockCheck))) return
-      if (slice.spent) yield
+  /** By the keys from `k` on. */
+  #compare(a: number, b: number, k: number): number {
+    for (const columns = this.#columns; k < columns.length; k++) {
+      const order = columns[k].compare(a, b)
+      if (order !== 0) return order
     }
-    this.#run = order.length
+    return a - b
   }
 
-  /** Insertion sort, for the ties and near ties that the radix sort leaves. Gives up, returning false, if they are many. */
-  #insert(from: number, to: number): boolean {
-    const { order } = this
+  /** Sorts rows that tie in the keys before `k`, and in its pieces before `depth`. */
+  *#sort(from: number, to: number, k: number, depth: number): Work {
+    const column = this.#columns[k]
+    if (column === undefined) return
+    if (k === this.#prepared) {
+      this.#prepared++
+      if (column.prepare !== undefined) yield* column.prepare(this.#slice!)
+    }
+    const rows = this.#rows
     const keys = this.#keys
-    let moves = 0
-    for (let i = Math.max(1, from); i < to; i++) {
-      const key = keys[i]
-      if (keys[i - 1] < key) continue
-      const row = order[i]
-      const least = Math.max(0, i - knobs.maxInsertionSortMoves)
-      let at = i
-      for (; at > least && (keys[at - 1] === key ? this.#compare(order[at - 1], row) > 0 : keys[at - 1] > key); at--) {
-        keys[at] = keys[at - 1]
-        order[at] = order[at - 1]
-      }
-      keys[at] = key
-      order[at] = row
-      moves += i - at
-      if (moves >= knobs.maxInsertionSortMoves) return false
+    for (let at = from; at < to; at += knobs.sortKeysPerClockCheck) {
+      const end = Math.min(to, at + knobs.sortKeysPerClockCheck)
+      column.fill(keys, rows, at, end, depth)
+      if (this.#isDue(end - at)) yield
+    }
+    yield* this.#sortDoubles(from, to, 0)
+    const { isEstimate } = column
+    const isLast = k === this.#columns.length - 1
+    let isWrong = false
+    for (let start = from, end = from; start < to; start = end) {
+      if (!isEstimate) start = nextTie(keys, start, to)
+      if (start === to) break
+      end = endOfTie(keys, start, to)
+      const tie = column.tie(keys[start])
+      if (end - start === 1 || (tie === 'equal' && isLast)) this.#handled++
+      else if (end - start <= knobs.maxComparedTies) this.#insertRows(start, end, tie === 'equal' ? k + 1 : k)
+      else if (tie === 'continues' && depth < maxDepth) yield* this.#sort(start, end, k, depth + 1)
+      else if (k < maxDepth && (tie === 'equal' || (yield* this.#areEqual(start, end, column))))
+        yield* this.#sort(start, end, k + 1, 0)
+      else yield* this.#merge(start, end, (a, b) => this.#compare(a, b, k))
+      if (isEstimate && start > from) isWrong ||= column.compare(rows[start - 1], rows[start]) >= 0
+      if (this.#isDue(end - start)) yield
+    }
+    if (isWrong) yield* this.#merge(from, to, (a, b) => this.#compare(a, b, k))
+  }
+
+  *#areEqual(from: number, to: number, column: KeyColumn): Generator<void, boolean, void> {
+    for (let i = from + 1; i < to; i++) {
+      if (column.compare(this.#rows[from], this.#rows[i]) !== 0) return false
+      if (this.#isDue(4)) yield
     }
     return true
   }
 
-  #swap(): void {
-    ;[this.order, this.#nextOrder] = [this.#nextOrder, this.order]
-    ;[this.#keys, this.#nextKeys] = [this.#nextKeys, this.#keys]
-  }
-
-  #startPass(): void {
-    this.#swap()
-    this.#run *= 2
-    this.#pair = this.#left = this.#out = 0
-    this.#right = this.#run
-  }
-
-  /** Merges pairs of runs until the output reaches `stop`. */
-  #merge(stop: number): void {
-    const { order } = this
-    const keys = this.#keys
-    const nextOrder = this.#nextOrder
-    const nextKeys = this.#nextKeys
-    const compare = this.#compare
-    const run = this.#run
-    let left = this.#left
-    let right = this.#right
-    let out = this.#out
-    while (out < stop) {
-      const middle = Math.min(this.#pair + run, order.length)
-      const end = Math.min(middle + run, order.length)
-      // Input is often in order already.
-      const inOrder =
-        right >= end ||
-        keys[middle - 1] < keys[right] ||
-        (run > 4 && keys[middle - 1] === keys[right] && compare(order[middle - 1], order[right]) <= 0)
-      for (const last = Math.min(end, stop); out < last; out++) {
-        let fromLeft = left < middle
-        if (fromLeft && !inOrder && right < end)
-          fromLeft = keys[left] === keys[right] ? compare(order[left], order[right]) <= 0 : keys[left] < keys[right]
-        const from = fromLeft ? left++ : right++
-        nextOrder[out] = order[from]
-        nextKeys[out] = keys[from]
-      }
-      if (out < end) break
-      this.#pair = left = end
-      right = end + run
+  #insertRows(from: number, to: number, k: number): void {
+    const rows = this.#rows
+    for (let i = from + 1; i < to; i++) {
+      const row = rows[i]
+      let at = i
+      for (; at > from && this.#compare(rows[at - 1], row, k) > 0; at--) rows[at] = rows[at - 1]
+      rows[at] = row
     }
-    this.#left = left
-    this.#right = right
-    this.#out = out
+  }
+
+  /** Distributes the rows by each key's place between the least and the greatest, and then sorts each bucket. */
+  *#sortDoubles(from: number, to: number, depth: number): Work {
+    const rows = this.#rows
+    const keys = this.#keys
+    const few = Math.min(knobs.minRadixSortRows, maxInsertedKeys)
+    if (to - from < few) return insertKeys(keys, rows, from, to)
+    if (to - from < knobs.minRadixSortRows) return yield* this.#mergeDoubles(from, to)
+    const stride = 4 * knobs.sortKeysPerClockCheck
+    const buckets = this.#startBuckets(depth, to - from)
+    for (let at = from; at < to; at += stride) {
+      survey(keys, at, Math.min(to, at + stride), at > from, buckets)
+      if (to - at > stride && this.#isDue(stride)) yield
+    }
+    if (buckets.isSorted) return
+    const { least, most, last, bounds } = buckets
+    buckets.scale = least < most ? (last - 2) / (most - least) : 1
+    if (depth === maxDepth || buckets.scale === 0 || !Number.isFinite(buckets.scale))
+      return yield* this.#mergeDoubles(from, to)
+    bounds.fill(0, 0, last + 1)
+    for (let at = from; at < to; at += stride) {
+      countBuckets(keys, at, Math.min(to, at + stride), buckets)
+      if (to - at > stride && this.#isDue(stride)) yield
+    }
+    startsOfBuckets(buckets, from)
+    for (let at = from; at < to; at += stride) {
+      this.#distribute(at, Math.min(to, at + stride), buckets)
+      if (to - at > stride && this.#isDue(stride)) yield
+    }
+    this.#copyBack(from, to)
+    for (let b = 0, start = from; b <= last; start = bounds[b++]) {
+      const size = bounds[b] - start
+      if (size < 2) continue
+      if (size >= few) yield* this.#sortDoubles(start, bounds[b], depth + 1)
+      else insertKeys(keys, rows, start, bounds[b])
+      if (this.#isDue(size)) yield
+    }
+  }
+
+  #startBuckets(depth: number, rows: number): Buckets {
+    const size = Math.min(maxBuckets, this.#count) + 3
+    const buckets = (this.#buckets[depth] ??= {
+      least: 0,
+      most: 0,
+      scale: 0,
+      last: 0,
+      isSorted: true,
+      bounds: new Int32Array(size),
+    })
+    buckets.least = Number.POSITIVE_INFINITY
+    buckets.most = Number.NEGATIVE_INFINITY
+    buckets.last = Math.min(maxBuckets, rows) + 2
+    buckets.isSorted = true
+    return buckets
+  }
+
+  #distribute(from: number, to: number, { least, scale, last, bounds }: Buckets): void {
+    const rows = this.#rows
+    const keys = this.#keys
+    const spareRows = this.#spareRows
+    const spareKeys = this.#spareKeys
+    for (let i = from; i < to; i++) {
+      const at = bounds[bucketOf(keys[i], least, scale, last)]++
+      spareKeys[at] = keys[i]
+      spareRows[at] = rows[i]
+    }
+  }
+
+  #copyBack(from: number, to: number): void {
+    const rows = this.#rows
+    const keys = this.#keys
+    const spareRows = this.#spareRows
+    const spareKeys = this.#spareKeys
+    for (let i = from; i < to; i++) {
+      keys[i] = spareKeys[i]
+      rows[i] = spareRows[i]
+    }
+  }
+
+  /** For doubles that buckets do not separate. Meanwhile the spare keys are indexed by row. */
+  *#mergeDoubles(from: number, to: number): Work {
+    const rows = this.#rows
+    const keys = this.#keys
+    const ofRow = this.#spareKeys
+    for (let i = from; i < to; i++) ofRow[rows[i]] = keys[i]
+    yield* this.#merge(from, to, (a, b) => (ofRow[a] < ofRow[b] ? -1 : ofRow[a] > ofRow[b] ? 1 : a - b))
+    for (let i = from; i < to; i++) keys[i] = ofRow[rows[i]]
+  }
+
+  /** A merge sort. Runs that are already in order cost one comparison. */
+  *#merge(from: number, to: number, compare: KeyColumn['compare']): Work {
+    const rows = this.#rows
+    const spare = this.#spareRows
+    for (let run = 1; run < to - from; run *= 2)
+      for (let start = from; start + run < to; start += 2 * run) {
+        if (this.#isDue(4)) yield
+        const middle = start + run
+        if (run > 2 && compare(rows[middle - 1], rows[middle]) < 0) continue
+        const end = Math.min(to, middle + run)
+        for (let i = start; i < middle; i++) spare[i] = rows[i]
+        for (let left = start, right = middle, out = start; left < middle; out++) {
+          rows[out] = right < end && compare(spare[left], rows[right]) > 0 ? rows[right++] : spare[left++]
+          if (this.#isDue(4)) yield
+        }
+      }
+  }
+}
+
+/** Returns the first position whose key equals the next one, or `to`. */
+function nextTie(keys: Float64Array, from: number, to: number): number {
+  for (let i = from + 1; i < to; i++) if (keys[i] === keys[i - 1]) return i - 1
+  return to
+}
+
+function endOfTie(keys: Float64Array, from: number, to: number): number {
+  let end = from + 1
+  while (end < to && keys[end] === keys[from]) end++
+  return end
+}
+
+function insertKeys(keys: Float64Array, rows: Int32Array, from: number, to: number): void {
+  for (let i = from + 1; i < to; i++) {
+    const key = keys[i]
+    if (keys[i - 1] <= key) continue
+    const row = rows[i]
+    let at = i
+    for (; at > from && keys[at - 1] > key; at--) {
+      keys[at] = keys[at - 1]
+      rows[at] = rows[at - 1]
+    }
+    keys[at] = key
+    rows[at] = row
+  }
+}
+
+function survey(keys: Float64Array, from: number, to: number, hasPrevious: boolean, buckets: Buckets): void {
+  let { least, most, isSorted } = buckets
+  for (let i = from, previous = keys[hasPrevious ? from - 1 : from]; i < to; i++) {
+    const key = keys[i]
+    if (key < least && key !== Number.NEGATIVE_INFINITY) least = key
+    if (key > most && key !== Number.POSITIVE_INFINITY) most = key
+    if (key < previous) isSorted = false
+    previous = key
+  }
+  buckets.least = least
+  buckets.most = most
+  buckets.isSorted = isSorted
+}
+
+function bucketOf(key: number, least: number, scale: number, last: number): number {
+  if (key === Number.POSITIVE_INFINITY) return last
+  return key === Number.NEGATIVE_INFINITY ? 0 : 1 + (((key - least) * scale) | 0)
+}
+
+function countBuckets(keys: Float64Array, from: number, to: number, { least, scale, last, bounds }: Buckets): void {
+  for (let i = from; i < to; i++) bounds[bucketOf(keys[i], least, scale, last)]++
+}
+
+function startsOfBuckets({ bounds, last }: Buckets, from: number): void {
+  for (let b = 0, start = from; b <= last; b++) {
+    const size = bounds[b]
+    bounds[b] = start
+    start += size
   }
 }
 
@@ -177,7 +359,7 @@ export class GradualSort<T> {
     this.#order = order
     if (rows.length <= knobs.maxPlainSortRows) return
     const key = abbreviate === undefined ? () => 0 : (i: number) => abbreviate(rows[i])
-    this.#sort = new KeySort(rows.length, key, (a, b) => order(rows[a], rows[b]))
+    this.#sort = new KeySort(rows.length, [abbreviatedKey(key, (a, b) => order(rows[a], rows[b]))])
   }
 
   /** As `KeySort.step`. */
@@ -190,7 +372,7 @@ export class GradualSort<T> {
     if (sort.step(slice) === YIELD) return YIELD
     const sorted = this.#sorted
     while (sorted.length < this.rows.length)
-      if (sorted.push(this.rows[sort.order[sorted.length]]) % (8 * knobs.sortRowsPerClockCheck) === 0 && slice.spent)
+      if (sorted.push(this.rows[sort.order[sorted.length]]) % knobs.sortKeysPerClockCheck === 0 && slice.spent)
         return YIELD
     this.rows = sorted
     return END

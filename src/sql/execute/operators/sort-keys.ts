@@ -1,163 +1,202 @@
-/** Passes over the abbreviated keys of a sort that spare its merge most comparisons. They yield when the slice is used up. */
+/** The keys of a sort: each turns its column into doubles that order the rows, without boxing numbers or stored text. */
 import { knobs } from '../../../base/index.ts'
-import type { Abbreviate } from '../../types/abbreviation.ts'
-import type { Value } from '../../types/type.ts'
+import { abbreviatorOf, sortFormOf } from '../../types/abbreviation.ts'
+import type { Type, Value } from '../../types/type.ts'
+import type { ColumnStore } from '../vector/column-store.ts'
+import { newValues } from '../vector/vector.ts'
 import { collatedAbbreviator } from './collated-abbreviation.ts'
+import type { KeyColumn, Slice, Tie } from './incremental-sort.ts'
+import type { SortKey } from './sort-order.ts'
 
-export interface Slice {
-  readonly spent: boolean
+type Direction = Pick<SortKey, 'type' | 'descending' | 'nullsFirst'>
+
+export function keyColumn(column: ColumnStore, key: Direction): KeyColumn {
+  const form = sortFormOf(key.type)
+  if (form === 'number' && column.hasNumbers) return new NumberKey(column.numbers, column.nulls, key)
+  if (form === undefined || form === 'number') return new ValueKey(column, key)
+  return hasOrderedBytes(column, key.type) ? new BytesKey(column, key) : new TextKey(column, key)
 }
 
-export interface KeyAbbreviation {
-  /** In the key's direction. NULL is infinite. */
-  readonly abbreviate: Abbreviate
-  /** See `abbreviatesIntegers`. */
-  readonly isInteger: boolean
-  /** Set for collated text, whose `abbreviate` only places NULL. `directed` makes another one from an estimate. */
-  readonly collation?:
-    | { readonly compare: (a: string, b: string) => number; directed(own: Abbreviate): Abbreviate }
-    | undefined
+function hasOrderedBytes({ bytes }: ColumnStore, type: Type): boolean {
+  return bytes !== undefined && (sortFormOf(bytes.type) ?? 'number') !== 'number' && sortFormOf(type) !== undefined
 }
 
-interface Extent {
-  least: number
-  most: number
-  /** Equal abbreviations mean equal values. */
-  isExact: boolean
+/** Returns about how much memory a sort by the column takes for decoded values. */
+export function decodedBytes(column: ColumnStore, type: Type): number {
+  return column.bytes === undefined || hasOrderedBytes(column, type) ? 0 : column.size
 }
 
-function abbreviateRows(
-  out: Float64Array,
-  from: number,
-  abbreviate: Abbreviate,
-  cell: (row: number) => Value,
-  extent: Extent,
-): void {
-  let { least, most, isExact } = extent
-  for (let row = from, end = Math.min(out.length, from + knobs.sortKeysPerClockCheck); row < end; row++) {
-    const value = cell(row)
-    const key = (out[row] = abbreviate(value))
-    if (value !== null && !Number.isSafeInteger(key)) isExact = false
-    if (key < least && key !== Number.NEGATIVE_INFINITY) least = key
-    if (key > most && key !== Number.POSITIVE_INFINITY) most = key
+export class NumberKey implements KeyColumn {
+  readonly #numbers: ArrayLike<number>
+  readonly #nulls: Uint8Array | undefined
+  readonly #sign: number
+  readonly #nullSign: number
+
+  constructor(numbers: ArrayLike<number>, nulls?: Uint8Array, key?: Direction) {
+    this.#numbers = numbers
+    this.#nulls = nulls
+    this.#sign = key?.descending ? -1 : 1
+    this.#nullSign = key?.nullsFirst ? -1 : 1
   }
-  Object.assign(extent, { least, most, isExact })
+  compare(a: number, b: number): number {
+    const nulls = this.#nulls
+    if (nulls !== undefined && (nulls[a] | nulls[b]) !== 0) return (nulls[a] - nulls[b]) * this.#nullSign
+    const numbers = this.#numbers
+    return numbers[a] < numbers[b] ? -this.#sign : numbers[a] > numbers[b] ? this.#sign : 0
+  }
+  fill(keys: Float64Array, order: Int32Array, from: number, to: number): void {
+    const numbers = this.#numbers
+    const nulls = this.#nulls
+    const sign = this.#sign
+    for (let i = from; i < to; i++) keys[i] = sign * numbers[order[i]]
+    if (nulls === undefined) return
+    for (let i = from; i < to; i++) if (nulls[order[i]] !== 0) keys[i] = this.#nullSign * Number.POSITIVE_INFINITY
+  }
+  tie(key: number): Tie {
+    return Number.isFinite(key) ? 'equal' : 'unknown'
+  }
 }
 
-/**
- * Abbreviates several keys as one number. Each integer key takes the digits that its range needs. The first key that is
- * not exact, or does not fit, is scaled to the digits that are left. Returns whether the result is only an estimate.
- */
-export function* packKeys(
-  packed: Float64Array,
-  scratch: Float64Array,
-  keys: readonly KeyAbbreviation[],
-  cell: (row: number, key: number) => Value,
-  slice: Slice,
-): Generator<void, boolean, void> {
-  let room = 2 ** 52
-  for (const [k, key] of keys.entries()) {
-    const extent = { least: Number.POSITIVE_INFINITY, most: Number.NEGATIVE_INFINITY, isExact: key.isInteger }
-    const cellOf = (row: number): Value => cell(row, k)
-    const collation = packed.length < knobs.minCollatedKeyRows ? undefined : key.collation
-    const estimate = collation && (yield* collatedAbbreviator(packed.length, cellOf, collation.compare, slice))
-    const abbreviate = estimate === undefined ? key.abbreviate : collation!.directed(estimate)
-    for (let from = 0; from < packed.length; from += knobs.sortKeysPerClockCheck) {
-      abbreviateRows(scratch, from, abbreviate, cellOf, extent)
-      if (slice.spent) yield
+/** Format: a piece of text is followed by three bits for the length that is left. This one means that more follows. */
+const continues = 7
+/** Format: the bytes, or the UTF-16 units, in a piece. */
+const pieceBytes = 6
+const pieceUnits = 3
+
+function tieOfPiece(key: number): Tie {
+  return Math.abs(key) % 8 === continues ? 'continues' : 'equal'
+}
+
+/** Stored UTF-8 or UUIDs, a piece at each depth. */
+class BytesKey implements KeyColumn {
+  readonly #bytes: Uint8Array
+  readonly #starts: Int32Array
+  readonly #ends: Int32Array
+  readonly #nulls: Uint8Array | undefined
+  readonly #isPadded: boolean
+  readonly #sign: number
+  readonly #nullSign: number
+
+  constructor({ bytes, nulls }: ColumnStore, key: Direction) {
+    // A column store has one slab.
+    this.#bytes = bytes!.slabs[0].bytes
+    this.#starts = bytes!.starts
+    this.#ends = bytes!.ends
+    this.#nulls = nulls
+    this.#isPadded = sortFormOf(key.type) === 'padded'
+    this.#sign = key.descending ? -1 : 1
+    this.#nullSign = key.nullsFirst ? -1 : 1
+  }
+  #end(row: number): number {
+    let end = this.#ends[row]
+    if (this.#isPadded) while (end > this.#starts[row] && this.#bytes[end - 1] === 0x20) end--
+    return end
+  }
+  compare(a: number, b: number): number {
+    const nulls = this.#nulls
+    if (nulls !== undefined && (nulls[a] | nulls[b]) !== 0) return (nulls[a] - nulls[b]) * this.#nullSign
+    const bytes = this.#bytes
+    const left = this.#starts[a]
+    const right = this.#starts[b]
+    const leftLength = this.#end(a) - left
+    const rightLength = this.#end(b) - right
+    for (let i = 0, length = Math.min(leftLength, rightLength); i < length; i++)
+      if (bytes[left + i] !== bytes[right + i]) return (bytes[left + i] - bytes[right + i]) * this.#sign
+    return (leftLength - rightLength) * this.#sign
+  }
+  fill(keys: Float64Array, order: Int32Array, from: number, to: number, depth: number): void {
+    const bytes = this.#bytes
+    const nulls = this.#nulls
+    for (let i = from; i < to; i++) {
+      const row = order[i]
+      const start = this.#starts[row] + depth * pieceBytes
+      const left = this.#end(row) - start
+      let key = 0
+      for (let k = 0; k < pieceBytes; k++) key = key * 256 + (k < left ? bytes[start + k] : 0)
+      keys[i] =
+        nulls !== undefined && nulls[row] !== 0
+          ? this.#nullSign * Number.POSITIVE_INFINITY
+          : this.#sign * (key * 8 + (left > pieceBytes ? continues : left))
     }
-    const { least, most } = extent.least > extent.most ? { least: 0, most: 0 } : extent
-    // Two more for the infinite keys.
-    const fits = extent.isExact && most - least + 3 <= room
-    if (k === 0 && !fits) {
-      packed.set(scratch)
-      return estimate !== undefined
+  }
+  tie(key: number): Tie {
+    return tieOfPiece(key)
+  }
+}
+
+/** Any type, by its abbreviation and its comparison function. */
+class ValueKey implements KeyColumn {
+  isEstimate = false
+  protected readonly type: Type
+  protected readonly sign: number
+  protected readonly nullSign: number
+  readonly #column: ColumnStore
+  /** Stored values are decoded once, and only if the sort looks at them. */
+  #decoded: Value[] | undefined = undefined
+  #abbreviate: ((value: Value) => number) | undefined = undefined
+
+  constructor(column: ColumnStore, key: Direction) {
+    this.#column = column
+    this.type = key.type
+    this.sign = key.descending ? -1 : 1
+    this.nullSign = key.nullsFirst ? -1 : 1
+  }
+  protected valueAt(row: number): Value {
+    const column = this.#column
+    if (column.values !== undefined) return column.values[row]
+    return ((this.#decoded ??= newValues(column.count))[row] ??= column.valueAt(row))
+  }
+  compare(a: number, b: number): number {
+    const left = this.valueAt(a)
+    const right = this.valueAt(b)
+    if (left === null) return right === null ? 0 : this.nullSign
+    if (right === null) return -this.nullSign
+    const order = this.type.compare(left, right)
+    return order < 0 ? -this.sign : order > 0 ? this.sign : 0
+  }
+  *prepare(slice: Slice): Generator<void, void, void> {
+    const { type } = this
+    const { count } = this.#column
+    this.#abbreviate = abbreviatorOf(type)
+    if (this.#abbreviate !== undefined || type.category !== 'S' || count < knobs.minCollatedKeyRows) return
+    this.#abbreviate = yield* collatedAbbreviator(count, (row) => this.valueAt(row), type.compare.bind(type), slice)
+    this.isEstimate = this.#abbreviate !== undefined
+  }
+  fill(keys: Float64Array, order: Int32Array, from: number, to: number, _depth: number): void {
+    const abbreviate = this.#abbreviate
+    for (let i = from; i < to; i++) {
+      const value = this.valueAt(order[i])
+      keys[i] = value === null ? this.nullSign * Number.POSITIVE_INFINITY : this.sign * (abbreviate?.(value) ?? 0)
     }
-    const size = fits ? most - least + 3 : Math.floor(room)
-    const scale = fits || least === most ? 1 : (size - 3) / (most - least)
-    if (!Number.isFinite(scale) || scale <= 0) break
-    appendDigits(packed, scratch, size, least, scale)
-    room /= size
-    if (!fits || room < 16) return estimate !== undefined
   }
-  return false
+  tie(_key: number): Tie {
+    return 'unknown'
+  }
 }
 
-function appendDigits(packed: Float64Array, keys: Float64Array, size: number, least: number, scale: number): void {
-  for (let row = 0; row < packed.length; row++)
-    packed[row] = packed[row] * size + Math.min(size - 1, Math.max(0, 1 + Math.floor((keys[row] - least) * scale)))
-}
-
-const digitBits = 11
-const digits = 1 << digitBits
-const passes = 3
-
-/** Rows in some order, each with its key. */
-export interface KeyedRows {
-  readonly keys: Float64Array
-  readonly order: Int32Array
-}
-
-/**
- * A stable radix sort by each key's place between the least and the greatest, to 33 bits. Returns `rows` or `spare`,
- * whichever then has the rows.
- */
-export function* presort(rows: KeyedRows, spare: KeyedRows, slice: Slice): Generator<void, KeyedRows, void> {
-  const { least, most, descents } = survey(rows.keys)
-  const last = Math.min(
-    2 ** (digitBits * passes) - 1,
-    Number.isInteger(most - least) ? Math.max(most - least, digits - 1) : 2 ** 53,
-  )
-  const scale = last / (most - least)
-  if (descents === 0 || !Number.isFinite(scale) || scale <= 0) return rows
-  let [from, to] = [rows, spare]
-  for (let unit = 1; unit <= last; unit *= digits) {
-    const digit = { least, scale, last, inverse: 1 / unit }
-    const starts = new Int32Array(digits + 1)
-    countDigits(from.keys, digit, starts)
-    for (let at = 0; at < from.keys.length; at += 16 * knobs.sortKeysPerClockCheck) {
-      if (slice.spent) yield
-      distribute(from, to, at, digit, starts)
+/** Strings in code point order, a piece at each depth. */
+class TextKey extends ValueKey {
+  override fill(keys: Float64Array, order: Int32Array, from: number, to: number, depth: number): void {
+    const isPadded = sortFormOf(this.type) === 'padded'
+    const start = depth * pieceUnits
+    for (let i = from; i < to; i++) {
+      const text: string | null = this.valueAt(order[i])
+      if (text === null) {
+        keys[i] = this.nullSign * Number.POSITIVE_INFINITY
+        continue
+      }
+      let left = text.length - start
+      if (isPadded) while (left > 0 && text.charCodeAt(start + left - 1) === 0x20) left--
+      let key = 0
+      for (let k = 0; k < pieceUnits; k++) {
+        const unit = k < left ? text.charCodeAt(start + k) : 0
+        // Surrogates come after all other units.
+        key = key * 65_536 + (unit < 0xd800 ? unit : unit < 0xe000 ? unit + 0x2000 : unit - 0x800)
+      }
+      keys[i] = this.sign * (key * 8 + (left > pieceUnits ? continues : left))
     }
-    ;[from, to] = [to, from]
   }
-  return from
-}
-
-function survey(keys: Float64Array): { least: number; most: number; descents: number } {
-  let [least, most, descents] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0]
-  for (let i = 0; i < keys.length; i++) {
-    const key = keys[i]
-    if (key < least && key !== Number.NEGATIVE_INFINITY) least = key
-    if (key > most && key !== Number.POSITIVE_INFINITY) most = key
-    if (i > 0 && key < keys[i - 1]) descents++
-  }
-  return { least, most, descents }
-}
-
-interface Digit {
-  readonly least: number
-  readonly scale: number
-  readonly last: number
-  /** A power of two. */
-  readonly inverse: number
-}
-
-function digitOf(key: number, { least, scale, last, inverse }: Digit): number {
-  const place = (key - least) * scale
-  return ((place < 0 ? 0 : place > last ? last : place) * inverse) & (digits - 1)
-}
-
-function countDigits(keys: Float64Array, digit: Digit, starts: Int32Array): void {
-  for (let i = 0; i < keys.length; i++) starts[digitOf(keys[i], digit) + 1]++
-  for (let i = 1; i <= digits; i++) starts[i] += starts[i - 1]
-}
-
-function distribute(from: KeyedRows, to: KeyedRows, start: number, digit: Digit, starts: Int32Array): void {
-  const { keys, order } = from
-  for (let i = start, end = Math.min(keys.length, start + 16 * knobs.sortKeysPerClockCheck); i < end; i++) {
-    const at = starts[digitOf(keys[i], digit)]++
-    to.keys[at] = keys[i]
-    to.order[at] = order[i]
+  override tie(key: number): Tie {
+    return tieOfPiece(key)
   }
 }

@@ -1,8 +1,6 @@
 /** The order that sort keys put on values and rows. */
 
-import { type Abbreviate, abbreviatesIntegers, abbreviatorOf } from '../../types/abbreviation.ts'
 import type { Type, Value } from '../../types/type.ts'
-import type { KeyAbbreviation } from './sort-keys.ts'
 
 export interface SortKey {
   readonly register: number
@@ -51,22 +49,4 @@ export function cellOrder(key: SortKey): CellOrder {
     const d = type.compare(a, b)
     return d < 0 ? -sign : d > 0 ? sign : 0
   }
-}
-
-/** Returns the abbreviations of the first keys, as far as their types have one. */
-export function abbreviationsOf(keys: readonly SortKey[]): KeyAbbreviation[] {
-  const found: KeyAbbreviation[] = []
-  for (const { type, descending, nullsFirst } of keys) {
-    const abbreviate = abbreviatorOf(type)
-    if (abbreviate === undefined && type.category !== 'S') break
-    const sign = descending ? -1 : 1
-    const ofNull = nullsFirst ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
-    const directed =
-      (own: Abbreviate): Abbreviate =>
-      (value) =>
-        value === null ? ofNull : sign * own(value)
-    const collation = abbreviate === undefined ? { compare: type.compare.bind(type), directed } : undefined
-    found.push({ abbreviate: directed(abbreviate ?? (() => 0)), isInteger: abbreviatesIntegers(type), collation })
-  }
-  return found
 }

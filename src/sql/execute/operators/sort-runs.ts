@@ -3,12 +3,13 @@ import { knobs, MemoryAccount, ROW, type Step, WAIT, YIELD } from '../../../base
 import { ByteWriter } from '../../../encoding/index.ts'
 import { ExternalSorter, RunMerge } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
-import type { Execution } from '../execution.ts'
+import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import type { RowSerializer } from '../spill.ts'
-import type { SortBuffer } from './sort-buffer.ts'
+import type { RowStore } from '../vector/column-store.ts'
 import type { RowOrder } from './sort-order.ts'
 
-export class SortRuns {
+export class SortRuns extends Operator {
+  readonly #registers: readonly number[]
   readonly #sorter: ExternalSorter
   readonly #serializer: RowSerializer
   readonly #order: RowOrder
@@ -19,7 +20,14 @@ export class SortRuns {
   /** The current row of each run. */
   readonly #heads: Value[][] = []
 
-  constructor({ tx: { store }, session }: Execution, serializer: RowSerializer, order: RowOrder) {
+  constructor(
+    { tx: { store }, session }: Execution,
+    registers: readonly number[],
+    serializer: RowSerializer,
+    order: RowOrder,
+  ) {
+    super()
+    this.#registers = registers
     // The rows have exceeded work_mem, so none stays in memory.
     const memory = new MemoryAccount(0)
     this.#sorter = new ExternalSorter({ io: store.io, spill: session.spill, memory }, knobs.spilledSortBufferBytes)
@@ -32,13 +40,13 @@ export class SortRuns {
   }
 
   /** Writes sorted rows as a run. Returns ROW when it is done; after WAIT or YIELD, call it again. */
-  write(x: Execution, rows: SortBuffer): Step {
+  write(x: Execution, rows: RowStore, order: ArrayLike<number>): Step {
     const row: Value[] = []
     for (const out = this.#out; this.#written < rows.count; this.#written++) {
       const { backlog } = this.#sorter
       if (backlog !== undefined) return wait(x, backlog)
       if (x.tick()) return YIELD
-      rows.read(this.#written, row)
+      for (let k = 0; k < rows.columns.length; k++) row[k] = rows.columns[k].valueAt(order[this.#written])
       out.reset()
       this.#serializer.write(row, out)
       this.#sorter.append(out.buffer, out.length)
@@ -48,8 +56,16 @@ export class SortRuns {
     return ROW
   }
 
+  produces(): readonly number[] {
+    return this.#registers
+  }
+  require(): void {}
+  open(): void {}
+
   /** Puts the next row of the merged runs into the registers. */
-  next(x: Execution, registers: readonly number[]): Step {
+  next(x: Execution): Step {
+    if (x.tick()) return YIELD
+    const registers = this.#registers
     const { pending, runs } = this.#sorter
     if (pending !== undefined) return wait(x, pending)
     const heads = this.#heads
@@ -70,6 +86,9 @@ export class SortRuns {
 
   close(): void {
     this.#sorter.close()
+  }
+  describe(): NodeDescription {
+    return { name: 'Sorted Runs' }
   }
 }
 

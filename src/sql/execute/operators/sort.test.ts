@@ -63,6 +63,7 @@ test('only the first rows are kept', () => {
     const x = {
       r: [],
       spent: false,
+      pace: 1024,
       tick: () => false,
       session: { cachedSettings: { workMemory: 1 << 22 } },
       grow(bytes: number) {

@@ -1,5 +1,5 @@
 /** A column that an operator keeps: numbers and stored bytes stay as they are, as long as all its vectors agree. */
-import { ByteWriter } from '../../../encoding/index.ts'
+import { ByteWriter, OutOfLine } from '../../../encoding/index.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { Arena } from './arena.ts'
 import { Batch, Selection } from './batch.ts'
@@ -49,7 +49,9 @@ export class ColumnStore extends Vector {
     if (this.values === undefined) {
       const nulls = vector.nullFlags(arena).subarray(0, count)
       const fits =
-        this.bytes !== undefined || (vector.unbox(arena) && vector.kind === this.kind && vector.scale === this.scale)
+        this.bytes !== undefined
+          ? !vector.values?.some((value) => value instanceof OutOfLine)
+          : vector.unbox(arena) && vector.kind === this.kind && vector.scale === this.scale
       if (fits || !nulls.includes(0)) {
         if (this.nulls !== undefined || nulls.includes(1)) {
           this.nulls = withRoom(this.nulls ?? new Uint8Array(0), at + count)
@@ -66,6 +68,7 @@ export class ColumnStore extends Vector {
       }
       this.boxed()
       this.kind = 'other'
+      this.bytes = this.#text = undefined
       this.numbers = new Float64Array(0)
       this.size += 24 * at
     }

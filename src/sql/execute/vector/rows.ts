@@ -14,6 +14,12 @@ export interface BatchSource {
   readonly batch: Batch | undefined
 }
 
+/** Returns the size of the next batch from memory, after `returned` rows. It starts small if the consumer may stop early. */
+export function batchRows(x: Execution, goal: number, returned: number): number {
+  if (!knobs.batchExecution) return 1
+  return Math.min(Math.max(goal, returned, 1), Math.max(x.pace, knobs.firstCollectedRows), batchCapacity)
+}
+
 /** Reads any operator in batches. It collects the rows of one that has none. */
 export class BatchReader implements BatchSource {
   batch: Batch | undefined = undefined

@@ -54,9 +54,9 @@ export const oraclePlants: readonly Plant[] = [
     breaks: 'a sort packs only every other slice of its keys',
     edits: [
       {
-        file: 'sql/execute/operators/sort-keys.ts',
-        find: 'from += knobs.sortKeysPerClockCheck',
-        replace: 'from += 2 * knobs.sortKeysPerClockCheck',
+        file: 'sql/execute/operators/incremental-sort.ts',
+        find: 'at += knobs.sortKeysPerClockCheck',
+        replace: 'at += 2 * knobs.sortKeysPerClockCheck',
       },
     ],
     wishes: {},

@@ -12,6 +12,7 @@ import type { Feed } from '../feed.ts'
 import type { LevelTable } from '../level-table.ts'
 import { type BoundView, compareAt, firstEndingAfter } from '../order.ts'
 import { noRun, type Run } from '../run.ts'
+import { UncachedReader } from './uncached-reader.ts'
 
 const noTables: readonly LevelTable[] = []
 
@@ -42,18 +43,7 @@ export class TableFeed implements Feed {
   #loaded: Run | undefined
   #fillCache: boolean
   #cachedBytes = 0
-  /** The last blocks read, when they bypass the cache. */
-  #uncached:
-    | {
-        readonly table: LevelTable
-        readonly first: number
-        readonly runs: readonly Run[]
-        readonly buffer: Buffer | undefined
-      }
-    | undefined
-
-  /** The memory of the read before it. Its blocks are in no valid batch once the feed waits again, so the next read takes it. */
-  #spare: Buffer | undefined
+  #uncached: UncachedReader | undefined
 
   constructor(tables: readonly LevelTable[], until: BoundView | undefined, fillCache = true) {
     this.#fillCache = fillCache
@@ -73,7 +63,7 @@ export class TableFeed implements Feed {
   detach(): void {
     this.run = noRun
     this.#tables = noTables
-    this.#loaded = this.#uncached = this.#spare = undefined
+    this.#loaded = this.#uncached = undefined
   }
 
   seek(key: DataView, keyStart: number, keyLength: number, at: number): Step {
@@ -163,7 +153,11 @@ export class TableFeed implements Feed {
 
   again(): Step {
     const table = this.#tables[this.#table]
-    const run = table.file.block(this.#block) ?? this.#loaded ?? this.#uncachedBlock(table) ?? this.#loadFirst(table)
+    const run =
+      table.file.block(this.#block) ??
+      this.#loaded ??
+      this.#uncached?.block(table.file, this.#block) ??
+      this.#loadFirst(table)
     this.#loaded = undefined
     if (run === undefined) return WAIT
     this.#take(table, table.file.count(run))
@@ -194,30 +188,26 @@ export class TableFeed implements Feed {
       this.#loaded = await table.file.load(first, count, block)
       this.#cachedBytes += count * this.#loaded.size
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
-    } else await this.#readUncached(table, first, count, block)
-  }
-
-  async #readUncached(table: LevelTable, first: number, count: number, wanted: number): Promise<void> {
-    let buffer = this.#spare
-    this.#spare = undefined
-    const runs = await table.file.loadUncached(first, count, wanted, (length) => {
-      if (buffer === undefined || buffer.length < length) buffer = Buffer.allocUnsafeSlow(length + (length >> 3))
-      return buffer.subarray(0, length)
-    })
-    // A reverse scan may hold a version of any earlier block.
-    if (!this.#backwards) this.#spare = this.#uncached?.buffer
-    this.#uncached = { table, first, runs, buffer }
+      return
+    }
+    // A reverse scan may hold a version of any earlier block, whose memory must then stay as it is.
+    const readsAhead = !this.#backwards && count >= knobs.maxReadaheadBlocks && table.file.coldObject === undefined
+    const isBefore = (next: number, key: BoundView | undefined): boolean =>
+      key === undefined || table.file.compareFirst(next, key.view, 0, key.length) < 0
+    this.#uncached ??= new UncachedReader()
+    await this.#uncached.load(
+      table.file,
+      first,
+      count,
+      block,
+      (next) => readsAhead && isBefore(next, table.end) && isBefore(next, this.#until),
+    )
   }
 
   /** Most scans end in their first block or the next, and need no read-ahead. */
   #loadFirst({ file }: LevelTable): Run | undefined {
     if (!this.#fillCache || this.#blocksLoadedNow++ >= 2) return undefined
     return file.loadNow(this.#block)
-  }
-
-  #uncachedBlock(table: LevelTable): Run | undefined {
-    const held = this.#uncached
-    return held?.table === table ? held.runs[this.#block - held.first] : undefined
   }
 
   #beyond(table: LevelTable): boolean {

@@ -301,13 +301,11 @@ export class TableFile {
   }
 
   /**
-   * Reads up to `count` blocks with one read, without adding them to the cache. Throws data_corrupted for `wanted`.
-   * @param room returns the memory to read into. The heaps of column blocks stay there until they are first used
+   * Opens the blocks [first, end) from the result of `readStored`, without adding them to the cache. The heaps of column blocks
+   * stay in `bytes` until they are first used. Throws data_corrupted for `wanted`.
    */
-  async loadUncached(first: number, count: number, wanted = first, room = allocate): Promise<Run[]> {
+  openUncached(bytes: Uint8Array, first: number, end: number, wanted: number): Run[] {
     const { offset, stored } = this.index
-    const end = Math.min(first + count, this.index.count)
-    const bytes = await this.readStored(first, end, room)
     const runs: Run[] = []
     for (let i = first; i < end; i++) {
       const section = sectionOf(bytes, offset[i] - offset[first], stored[i])

@@ -391,6 +391,41 @@ test('random statements over joins', async () => {
   assert.match(plans, /Aggregate {2}\(.*Vectorized/)
 })
 
+test('a semi-join that hashes its left side keeps the rows that a search for each finds', async () => {
+  await db.script(`create table line as select g as id, nullif(g % 9000, 77) as parent, g % 7 as kind from generate_series(1, 30000) g;
+    create table head as select nullif(g * 37 % 12000, 74) as id, g % 7 as kind, repeat('x', 300) as pad from generate_series(1, 600) g, generate_series(1, 2);
+    analyze line, head`)
+  for (const [not, name] of [
+    ['', 'Semi'],
+    ['not', 'Anti'],
+  ])
+    for (const rest of ['', 'and l.kind > h.kind + 3'])
+      for (const memory of ['4MB', '64kB']) {
+        const test = `${not} exists (select from line l where l.parent = h.id ${rest})`
+        const sql = (where: string) => `select count(*), sum(id), count(id), max(pad) from head h where ${where}`
+        await db.query(`set work_mem = '${memory}'`)
+        assert.match(await answer(db, `explain ${sql(test)}`, 0), new RegExp(`Hash Right ${name} Join`))
+        assert.equal(await answer(db, sql(test), 0), await answer(db, sql(`coalesce(${test})`), 0), sql(test))
+      }
+  await db.query('reset work_mem')
+})
+
+test('a subquery in a batch runs only if a row needs it', async () => {
+  const sql = (bound: number) =>
+    `select id from t where id < ${bound} or id > (select 1 / (count(*) - count(*)) from t)`
+  assert.match(await answer(db, `${sql(500)} limit 400`, 0), /^\[\[/)
+  assert.equal(await answer(db, `${sql(500)} limit 500`, 0), 'division_by_zero division by zero')
+  for (const where of [
+    'i4 not in (select i2 from t where i2 > 0)',
+    'b or t in (select vc from t)',
+    'price > (select avg(rate) from t)',
+  ])
+    assert.equal(
+      await answer(db, `select id from t where ${where}`, 0),
+      await answer(db, `select id from t where ${where}`, rowTier),
+    )
+})
+
 test('a join in batches raises an error only when its row is reached', async () => {
   await db.script(`create table ratio as select id, 500 - id as divisor from generate_series(1, 900) id; analyze ratio;
     set enable_nestloop = off`)

@@ -1,5 +1,5 @@
 /** The groups of one grouping set: their keys, the columns of their first rows, and an aggregator for each call. */
-import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { type Arena, ascending, zeros } from '../vector/arena.ts'
@@ -112,8 +112,8 @@ export class Groups {
       try {
         if (this.#finish(x, count, ready) === YIELD) return YIELD
       } catch (error) {
-        if (!(error instanceof DbError) || this.#group === 0) throw error
-        arena.failure = error
+        if (this.#group === 0) throw error
+        arena.defer(error)
         count = this.#group
       }
       vectors = this.#results.map((values, c) =>

@@ -4,7 +4,7 @@
  *
  * Not here: a table that outgrows its memory (join-batches.ts).
  */
-import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
@@ -27,6 +27,8 @@ export interface HashJoinOptions {
   readonly typeOfRegister: (register: number) => Type | undefined
   /** Whether the statement has calls or locks whose order a user can see. */
   readonly hasEffects: () => boolean
+  /** Makes a right join return only the right rows that have a match, or only those without, once the left side has ended. */
+  readonly existence?: 'semi' | 'anti' | undefined
   /** How often the rows have been divided already. */
   readonly level?: number
 }
@@ -204,6 +206,8 @@ export class HashJoin extends Join {
       if (step !== ROW) return step
     } else if (x.spent) return YIELD
     const { condition } = this
+    const { existence } = this.#options
+    if (existence !== undefined && condition === undefined) return this.#markMatches()
     const arena = this.#arena
     const [rows, matches] = [arena.integers(), arena.integers()]
     const tests = this.type === 'inner' ? condition?.tests : undefined
@@ -211,11 +215,18 @@ export class HashJoin extends Join {
     const count = isTested ? this.#testPairs(x, rows, matches) : this.#pair(x, rows, matches)
     if (count === 0) return END
     if (this.#marks !== undefined) for (let i = 0; i < count; i++) this.#marks[matches[i]] = 1
+    if (existence !== undefined) return END
     const left = new Selection(this.#probed!, rows, count, arena)
     const joined =
       this.type === 'semi' || this.type === 'anti' ? left : new JoinedBatch(left, this.#table!.rows, matches, arena)
     this.batch = tests === undefined ? joined : filter(x, joined, tests)
     return this.batch.count > 0 ? ROW : END
+  }
+  #markMatches(): Step {
+    const [marks, matches, { following }] = [this.#marks!, this.#matches!, this.#table!]
+    for (const { count } = this.#probed!; this.#at < count; this.#at++)
+      for (let row = matches[this.#at]; row >= 0 && marks[row] === 0; row = following[row]) marks[row] = 1
+    return END
   }
   #readLeft(x: Execution): Step {
     const { reader, keys, types } = this.#left
@@ -277,17 +288,23 @@ export class HashJoin extends Join {
     const columns = kept.columns.filter((_, k) => uses.has(kept.registers[k]))
     const registers = kept.registers.filter((register) => uses.has(register))
     const most = tests === undefined ? 1 : batchCapacity
+    const settled = this.#options.existence && this.#marks
     let count = 0
     try {
       for (let left = x.pace; this.#at < batch.count && count < most && left > 0; left--) {
+        if (!this.#keepsLeft && !this.#hasMatched)
+          while (this.#at < batch.count - 1 && matches[this.#at] < 0) this.#at++
         const i = this.#at
         const match = matches[i]
-        if (match >= 0) {
+        if (match >= 0 && settled?.[match]) {
+          if ((matches[i] = following[match]) >= 0) continue
+        } else if (match >= 0) {
           loader.load(x, i)
           for (let k = 0; k < columns.length; k++) x.r[registers[k]] = columns[k].valueAt(match)
           const passes = test(x) === true
           matches[i] = passes && (type === 'semi' || type === 'anti') ? -1 : following[match]
           this.#hasMatched ||= passes
+          if (passes && settled !== undefined) settled[match] = 1
           if (passes && type !== 'anti') {
             rows[count] = i
             out[count++] = match
@@ -302,8 +319,8 @@ export class HashJoin extends Join {
         this.#at++
       }
     } catch (error) {
-      if (!(error instanceof DbError) || count === 0) throw error
-      this.#arena.failure = error
+      if (count === 0) throw error
+      this.#arena.defer(error)
     }
     return count
   }
@@ -314,9 +331,10 @@ export class HashJoin extends Join {
     if (x.spent) return YIELD
     const arena = this.#arena
     const matches = arena.integers()
+    const wanted = this.#options.existence === 'semi' ? 1 : 0
     let count = 0
     for (; this.#at < this.#nullRow && count < x.pace; this.#at++)
-      if (marks[this.#at] === 0) matches[count++] = this.#at
+      if (marks[this.#at] === wanted) matches[count++] = this.#at
     if (count === 0) return END
     const nulls = this.leftKept.map(() => constantVector(null, count))
     this.batch = new JoinedBatch(
@@ -359,6 +377,12 @@ export class HashJoin extends Join {
   describe(): NodeDescription {
     const details: [string, string][] = [['Hash Cond', this.keyText]]
     if (this.condition !== undefined) details.push(['Join Filter', this.condition.text])
-    return { name: `Hash${typeNames[this.type]} Join`, details, properties: this.jsonType('Hash Join') }
+    const { existence } = this.#options
+    const type = typeNames[this.type] + (existence === undefined ? '' : typeNames[existence])
+    return {
+      name: `Hash${type} Join`,
+      details,
+      properties: { 'Node Type': 'Hash Join', 'Join Type': type.trim() || 'Inner' },
+    }
   }
 }

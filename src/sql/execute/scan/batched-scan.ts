@@ -118,7 +118,9 @@ export abstract class BatchedScan extends TableScan {
       this.#tries *= 4
     }
     const row = rows.slice(0, 1)
-    const passes = this.options.filter!(new RowLoader(row, this.options.filterUses).load(x, 0)) === true
+    // The filter also uses the registers of its subqueries, which may be suspended.
+    const own = [...this.options.filterUses].filter((register) => this.#columns!.has(register))
+    const passes = this.options.filter!(new RowLoader(row, own).load(x, 0)) === true
     this.#singles--
     this.#untested = rows.count === 1 ? undefined : rows.slice(1, rows.count)
     return row.slice(0, passes ? 1 : 0)

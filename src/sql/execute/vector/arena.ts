@@ -1,5 +1,5 @@
 /** The arrays of one batch and of the vectors computed from it. They return to the thread's pool when the next batch begins. */
-import { type DbError, knobs } from '../../../base/index.ts'
+import { DbError, knobs } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 
 const freeNumbers: Float64Array[] = []
@@ -15,7 +15,7 @@ export const noNulls = new Uint8Array(batchCapacity)
 
 export class Arena {
   /** The error of the row after the batch's last one. It is raised only if the consumer asks for more rows. */
-  failure: DbError | undefined = undefined
+  #failure: DbError | undefined = undefined
   readonly #numbers: Float64Array[] = []
   readonly #integers: Int32Array[] = []
   readonly #flags: Uint8Array[] = []
@@ -39,15 +39,21 @@ export class Arena {
     return array
   }
 
+  /** Keeps a row's error for later. Throws one that concerns the transaction or the node, such as a conflict or a cancellation. */
+  defer(error: unknown): void {
+    if (!(error instanceof DbError) || /^(08|25|40|5[3578]|72|XX)/.test(error.sqlstate)) throw error
+    this.#failure = error
+  }
+
   /** Starts the next batch. Throws the error that ended the last one. */
   advance(): void {
-    const { failure } = this
+    const failure = this.#failure
     this.release()
     if (failure !== undefined) throw failure
   }
 
   release(): void {
-    this.failure = undefined
+    this.#failure = undefined
     recycle(this.#numbers, freeNumbers)
     recycle(this.#integers, freeIntegers)
     recycle(this.#flags, freeFlags)

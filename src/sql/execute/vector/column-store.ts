@@ -50,7 +50,7 @@ export class ColumnStore extends Vector {
       const nulls = vector.nullFlags(arena).subarray(0, count)
       const fits =
         this.bytes !== undefined
-          ? !vector.values?.some((value) => value instanceof OutOfLine)
+          ? !(vector.entries ?? vector).values?.some((value) => value instanceof OutOfLine)
           : vector.unbox(arena) && vector.kind === this.kind && vector.scale === this.scale
       if (fits || !nulls.includes(0)) {
         if (this.nulls !== undefined || nulls.includes(1)) {

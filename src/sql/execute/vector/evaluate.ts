@@ -57,8 +57,7 @@ export function filter(x: Execution, batch: Batch, tests: readonly Expression[])
     for (let i = 0; i < batch.count; i++)
       if (tests.every((test, k) => test.eval(loaders[k].load(x, i)) === true)) rows[count++] = i
   } catch (error) {
-    if (!(error instanceof DbError)) throw error
-    batch.arena.failure = error
+    batch.arena.defer(error)
   }
   return batch.select(rows, count)
 }
@@ -92,8 +91,8 @@ export function evaluateAll(x: Execution, batch: Batch, expressions: readonly Ex
     for (; i < batch.count; i++)
       for (let k = 0; k < columns.length; k++) columns[k][i] = expressions[k].eval(loaders[k].load(x, i))
   } catch (error) {
-    if (!(error instanceof DbError) || i === 0) throw error
-    batch.arena.failure = error
+    if (i === 0) throw error
+    batch.arena.defer(error)
   }
   return columns.map((values) => valueVector(values.slice(0, i)))
 }

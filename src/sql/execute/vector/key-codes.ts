@@ -8,6 +8,7 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import { Numeric, trimScale } from '../../types/number/numeric.ts'
 import { bpcharOid, textOid, uuidOid, varcharOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
+import { DomainType } from '../../types/user-types.ts'
 import type { Arena } from './arena.ts'
 import { StringTable } from './string-table.ts'
 import type { Vector } from './vector.ts'
@@ -27,6 +28,10 @@ const shared = new ByteWriter(256)
 /** Whether values of the type are stored as their UTF-8. */
 export function isPlainText({ oid, fold }: Type): boolean {
   return (oid === textOid || oid === varcharOid || oid === bpcharOid) && fold === undefined
+}
+
+function isUuid(type: Type): boolean {
+  return type instanceof DomainType ? isUuid(type.baseType) : type.oid === uuidOid
 }
 
 export class KeyCodes {
@@ -50,7 +55,7 @@ export class KeyCodes {
       const own = arena.numbers()
       this.encode(entries, type, adds, own, 0, 1, arena)
       for (let i = 0; i < count; i++, at += stride) out[at] = own[codes[i]]
-    } else if (bytes !== undefined && (type.oid === uuidOid || (isPlainText(type) && isPlainText(bytes.type)))) {
+    } else if (bytes !== undefined && (isUuid(type) || (isPlainText(type) && isPlainText(bytes.type)))) {
       const { slabs, starts, ends } = bytes
       const strings = (this.#strings ??= new StringTable())
       const isPadded = type.oid === bpcharOid
@@ -76,10 +81,10 @@ export class KeyCodes {
       if (typeof coefficient === 'number' && Math.abs(coefficient) < maxCoefficient && scale <= maxScale)
         return coefficient / 10 ** scale + 0
     }
-    const key = type.oid === uuidOid ? value : type.key(value)
+    const key = isUuid(type) ? value : type.key(value)
     const out = typeof key === 'string' && key.length > maxSharedKeyLength ? new ByteWriter(key.length) : shared
     out.reset()
-    if (type.oid === uuidOid) type.encode(key, out)
+    if (isUuid(type)) type.encode(key, out)
     else if (typeof key === 'string') out.utf8(key)
     else {
       // No UTF-8 has this byte.

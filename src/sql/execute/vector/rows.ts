@@ -1,5 +1,5 @@
 /** The two bridges between rows in registers and batches. */
-import { DbError, END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
@@ -82,8 +82,8 @@ export class BatchReader implements BatchSource {
       if (step !== ROW && step !== END) return step
       this.#ended = step === END
     } catch (error) {
-      if (!(error instanceof DbError) || this.#count === 0) throw error
-      this.#arena.failure = error
+      if (this.#count === 0) throw error
+      this.#arena.defer(error)
     }
     const count = this.#count
     if (count === 0) return END

@@ -32,6 +32,11 @@ export function hashingCost({ rows, batched }: Path): number {
   return rows * (batched ? batchBuildCost - decodeCost : buildCost)
 }
 
+/** Returns the same for searching a table for each of them. */
+export function probingCost({ rows, batched }: Path): number {
+  return rows * (batched ? batchProbeCost - decodeCost : rowCost)
+}
+
 export interface HashKeys {
   readonly keys: readonly EquiKey[]
   /** The conditions that are no keys. */
@@ -69,7 +74,7 @@ export function joinWays(
         left.cost +
         right.cost +
         hashingCost(right) +
-        left.rows * (probesBatches ? batchProbeCost - decodeCost : rowCost) +
+        probingCost({ ...left, batched: probesBatches }) +
         rows * rowCost,
       build: () => {
         const join = (own: readonly Condition[]): HashJoin => {
@@ -253,6 +258,7 @@ export function hashJoin(
   keys: readonly EquiKey[],
   rest: readonly Condition[],
   builder: PlanBuilder,
+  existence?: 'semi' | 'anti',
 ): HashJoin {
   const leftBelow: Computation[] = []
   const rightBelow: Computation[] = []
@@ -275,5 +281,6 @@ export function hashJoin(
     keyText: text,
     typeOfRegister: (r) => builder.typeOfRegister(r),
     hasEffects: builder.isOrderVisible,
+    existence,
   })
 }

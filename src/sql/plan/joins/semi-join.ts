@@ -14,7 +14,7 @@ import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { PlanScope, refersOut } from '../scope.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
-import { hashingCost, hashJoin, hashKeys, lookupJoin, pairLoop } from './join-methods.ts'
+import { hashingCost, hashJoin, hashKeys, lookupJoin, pairLoop, probingCost } from './join-methods.ts'
 import { isOneTable, joinAll } from './join-order.ts'
 import { type Condition, condition, containsSublink, type EquiKey, type Rel, relsOf, subset } from './rel.ts'
 
@@ -138,6 +138,16 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
     ? narrowed(inner, within, joinAll(problem.items, own, new Set()))
     : undefined
   const share = matchedShare(type, keys, alone?.rows)
+  // Hashing the left rows reads all of them, and the whole subquery, before the first result.
+  const { command, limit, marks } = scope.query
+  const readsAll = command === 'select' && limit === undefined && marks.length === 0 && !scope.correlated
+  const maySwap =
+    alone?.batched === true &&
+    keys.length > 0 &&
+    readsAll &&
+    builder.context.reads === undefined &&
+    rest.every((c) => !c.hasSublink && !c.volatile) &&
+    unbatchedCost(rest, 1) === 0
   const plan = (leftRows: number, ordered: boolean): SemiWay => {
     const rows = leftRows * share
     const hashCost =
@@ -151,6 +161,13 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
     const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)
     // A page needs few of the left rows, and all of a hash table.
     const read = ordered && scope.query.limit !== undefined ? 0.1 : 1
+    const swappedCost =
+      maySwap && !ordered ? swapped(alone!, leftRows) + builder.penalty('hashjoin') : Number.POSITIVE_INFINITY
+    if (swappedCost < Math.min(hashCost, loopCost)) {
+      const turned = keys.map((key) => ({ ...key, left: key.right, right: key.left }))
+      const build = (left: Operator) => hashJoin('right', built(alone!), left, turned, rest, builder, type)
+      return { rows, ordered: false, startup: swappedCost, cost: swappedCost, build }
+    }
     if (alone !== undefined && hashCost <= loopCost * read) {
       const inMemory = ordered && alone.rows * hashedBytes <= builder.workMemory
       const build = (left: Operator) => {
@@ -170,6 +187,11 @@ function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | '
     return { rows, ordered, startup: parameterized.startup, cost: loopCost, build }
   }
   return { plan, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }
+}
+
+/** The cost of hashing the left rows instead, and marking those that the subquery's rows match. */
+function swapped(subquery: Path, leftRows: number): number {
+  return subquery.cost + probingCost(subquery) + leftRows * 3 * rowCost
 }
 
 /** The share of the left rows that stay: those whose keys are among the right ones, if all of the smaller side's are. */

@@ -71,6 +71,7 @@ export function call(
     const masks = columns.map((values) => maskOf(values, rows))
     const [maskA, maskB = maskA, maskC = maskA] = masks
     const arity = columns.length
+    const values = [...masks, last]
     let bytes = 0
     for (let i = 0; i < rows; i++) {
       let result: Value
@@ -81,9 +82,9 @@ export function call(
         if (strict && (u === null || v === null || w === null)) continue
         result = arity === 1 ? code(u, last) : arity === 2 ? code(u, v, last) : code(u, v, w, last)
       } else {
-        const values = columns.map((column, k) => column[i & masks[k]])
+        for (let k = 0; k < arity; k++) values[k] = columns[k][i & masks[k]]
         if (strict && values.includes(null)) continue
-        result = code(...values, last)
+        result = code(...values)
       }
       out[i] = result
       bytes = withResult(bytes, result)

@@ -512,11 +512,11 @@ export class Settings {
     const undo = this.#undo
     this.#undo = []
     this.revision++
-    for (let i = undo.length - 1; i >= 0; i--) {
-      if (!undo[i].local) continue
-      const later = undo.slice(i + 1).some((u) => u.key === undo[i].key && !u.local)
-      if (!later) this.#put(undo[i].key, undo[i].before)
-    }
+    const restored = new Map<string, string | undefined>()
+    for (const { key, local, before } of undo)
+      if (!local) restored.delete(key)
+      else if (!restored.has(key)) restored.set(key, before)
+    for (const [key, before] of [...restored].reverse()) this.#put(key, before)
   }
 
   rollback(): void {

@@ -1,0 +1,54 @@
+/** The work that scans of column blocks avoid, by counts. */
+import assert from 'node:assert/strict'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { type Client, open } from '../../src/client/index.ts'
+import { numericOid, textOid } from '../../src/sql/types/oids.ts'
+import { builtinType } from '../../src/sql/types/registry.ts'
+import { StoredColumns } from '../../src/storage/lsm/columnar/stored-columns.ts'
+
+const rows = 20_000
+let directory = ''
+let db: Client
+
+before(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lattice-vectors-'))
+  db = await open(directory)
+  await db.script(`create table sale (id int primary key, day int, region text, note text, price numeric(10, 2));
+    insert into sale select g, g / 100, 'region ' || g % 4, md5(g::text), g % 997 / 4.0 from generate_series(1, ${rows}) g;
+    create index on sale (note); analyze sale`)
+  await db.query('checkpoint')
+  await db.query('update sale set price = 1 where id % 1000 = 0')
+})
+after(async () => {
+  await db.close()
+  await rm(directory, { recursive: true })
+})
+
+const value = async (sql: string) => String(Object.values((await db.query(sql)).rows[0] as object))
+
+test('beside changed rows, scans and index lookups rebuild no tuple', async (t) => {
+  const rebuilt = t.mock.method(StoredColumns.prototype, 'writeValue').mock
+  assert.equal(await value("select count(*) from sale a join sale b using (note) where a.region = 'region 1'"), '5000')
+  assert.equal(await value("select day from sale where note = md5('777')"), '7')
+  assert.equal(await value('select sum(day) from sale where id between 201 and 205'), '10')
+  assert.equal(rebuilt.callCount(), 0)
+})
+
+test('a function of a dictionary column runs for its entries, and sums and keys decode nothing', async (t) => {
+  const [texts, numerics] = [textOid, numericOid].map((oid) => t.mock.method(builtinType(oid), 'decode').mock)
+  assert.equal(await value("select count(*) from sale where upper(region) like '%2'"), '5000')
+  assert.equal(await value('select count(distinct note), sum(price * 2) > 0 from sale'), `${rows},true`)
+  assert.ok(texts.callCount() < rows / 20, `${texts.callCount()} texts`)
+  assert.equal(numerics.callCount(), 0)
+})
+
+test('blocks outside a range give none of their other columns', async (t) => {
+  const columns = t.mock.method(StoredColumns.prototype, 'column').mock
+  assert.equal(await value('select count(note) from sale where day between 50 and 51'), '200')
+  const blocks = (position: number) =>
+    new Set(columns.calls.filter((call) => call.arguments[0] === position).map((call) => call.this))
+  assert.ok(blocks(1).size > 10 && blocks(3).size <= 2, `${blocks(3).size} of ${blocks(1).size} blocks`)
+})

@@ -495,6 +495,39 @@ test('a sort of batches agrees with a sort of rows', async () => {
   await db.script('reset work_mem; reset enable_nestloop')
 })
 
+test('windows, DISTINCT ON, set operations and CTEs over batches agree with those over rows', async () => {
+  const statements = sampled(columns, 3, 1).flatMap((key) => [
+    `select id, lag(t, 2) over w, sum(price) filter (where b) over w, ntile(3) over w, last_value(n) over w from t
+      window w as (partition by ${key} order by id rows between 4 preceding and 1 following) order by id`,
+    `select id, count(*) over (partition by id / 700 order by ${key} groups 1 preceding),
+      max(id) over (partition by id / 9 order by id desc range between 3 preceding and 1 preceding) from t order by id`,
+    `select id, rank() over w, dense_rank() over w from t window w as (partition by vc order by ${key}) order by id`,
+    `select distinct on (${key}, t) id from t order by ${key}, t, id`,
+    `select count(*) from (select ${key} from t except all select ${key} from t where id % 3 = 0) s`,
+    `with c as materialized (select id, ${key} as k from t) select a.id, b.k from c a join c b on a.id = b.id + 1 order by 1`,
+  ])
+  for (const sql of statements) {
+    const expected = await answer(db, sql, rowTier)
+    assert.match(expected, /^\[\[/)
+    for (const memory of ['64kB', '64MB']) {
+      await db.query(`set work_mem = '${memory}'`)
+      assert.equal(await answer(db, sql, 0), expected, sql)
+    }
+  }
+  await db.query('reset work_mem')
+})
+
+test('a window raises the error of a row only if that row is asked for', async () => {
+  const from = 'over (partition by g / 10 order by g) from generate_series(1, 900) g'
+  for (const [call, error] of [
+    ['sum(1 / (505 - g))', /^division_by_zero/],
+    ['nth_value(g, 500 - g)', /^invalid_argument_for_nth_value_function/],
+  ] as const) {
+    assert.match(await answer(db, `select ${call} ${from} limit 499`, 0), /^\[\[/)
+    assert.match(await answer(db, `select ${call} ${from} limit 500`, 0), error)
+  }
+})
+
 test('groups that fill the memory stay in their table, and the other groups spill', async (t) => {
   await db.script(`create table groups as select g % 7001 as n, nullif('k' || g % 6007, 'k6000') as name,
     9007199254740993 + g % 5003 as wide, g from generate_series(1, 20000) g; analyze groups`)

@@ -31,10 +31,10 @@ const queries = [
   // Windows: one partition larger than the memory, several, frames that move, that stand, that look ahead.
   'select id, row_number() over (order by s, id), rank() over w, percent_rank() over w, ntile(7) over (order by s, id) from t window w as (order by s)',
   'select id, sum(n) over (partition by id % 3 order by k, id), max(s) over (partition by id % 3) from t',
-  'select id, count(*) filter (where k % 2 = 0) over (order by id rows between 800 preceding and 3 following) from t',
+  'select id, count(*) filter (where k % 2 = 0) over (order by id rows between 800 preceding and 3 following) from longer',
   'select id, min(s) over (order by id rows between 3 preceding and 20 following) from t',
   'select id, lag(s, 3000, s) over w, lead(n, 5000) over w, first_value(s) over w from t window w as (order by k, id)',
-  'select id, sum(k) over (order by k range between 25 preceding and 25 following exclude current row) from t where id < 9000',
+  'select id, sum(k) over (order by k range between 25 preceding and 25 following exclude current row) from longer where id < 27000',
   'select id, avg(n) over (order by k groups between 10 preceding and 2 preceding), nth_value(s, 3) over (order by k) from t',
   'select max(s) over () as m from t limit 5',
   'select id, sum(id) over (order by s desc, id rows between current row and unbounded following) from t',

@@ -73,8 +73,6 @@ export const executorKnobs = {
   quietPrefetchItems: threshold(512, 1),
   /** Block size of a spilled row store. */
   rowStoreBlockBytes: threshold(32 * 1024, 64),
-  /** Rows that a window operator buffers between two checks of the time slice. */
-  windowRowsPerClockCheck: threshold(1024, 1),
   /** Up to this many rows, key vectors cost a sort more than they save. */
   maxPlainSortRows: threshold(16, 1, 1e9),
   /** Up to this many rows that tie in a key are ordered by comparisons. */

@@ -74,6 +74,8 @@ export interface AggregateCode<S = any> {
   finish(state: S, context: TypeContext, ...direct: Value[]): Value
   /** Undoes a step, for moving window frames; absent when it cannot. */
   unstep?(state: S, ...args: Value[]): S
+  /** Takes its place in windows, if undoing steps needs a larger state. */
+  readonly moving?: AggregateCode
   /** Whether null arguments are skipped by the caller. */
   readonly strict: boolean
   /** The state holds all that it was stepped with: it counts as memory. */

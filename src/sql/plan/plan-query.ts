@@ -491,7 +491,11 @@ function uniqueBy(scope: PlanScope, sorted: Operator, keys: readonly Expr[]): Op
   const columns = keys
     .filter((e) => e.kind !== 'const')
     .map((e) => ({ register: computeOnce(scope, e, computations), type: equalityType(scope, e) }))
-  const operator = new Unique(computations.length === 0 ? sorted : new Project(sorted, computations), columns)
+  const operator = new Unique(
+    computations.length === 0 ? sorted : new Project(sorted, computations),
+    columns,
+    scope.builder.isOrderVisible,
+  )
   operator.estimate = groupedInto(() => [valueCount(scope, keys)])
   return operator
 }

@@ -11,6 +11,7 @@ import { RowCursor } from '../vector/rows.ts'
 import type { Expression } from '../vector/term.ts'
 import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
+import { SetCursor } from './set-cursor.ts'
 
 /** One empty row: a query without FROM. */
 export class OneRow extends Operator {
@@ -245,15 +246,14 @@ export interface SetComputation {
 
 export class ProjectSet extends OneInput {
   readonly sets: readonly SetComputation[]
-  readonly #iterate: (x: Execution) => Iterable<Value>[]
-  #iterators: (Iterator<Value> | undefined)[] | undefined
+  readonly #cursor: SetCursor
   /** The row is there; its sets may have to wait. */
   #held = false
 
   constructor(input: Operator, sets: readonly SetComputation[]) {
     super(input)
     this.sets = sets
-    this.#iterate = allOf(sets.map((s) => s.iterate))
+    this.#cursor = new SetCursor(sets.map((s) => s.iterate))
   }
   override produces(): readonly number[] {
     return [...this.input.produces(), ...this.sets.map((s) => s.register)]
@@ -264,36 +264,32 @@ export class ProjectSet extends OneInput {
     this.input.require(all)
   }
   override open(x: Execution): void {
-    this.#iterators = undefined
+    this.#cursor.close()
     this.#held = false
     super.open(x)
   }
   next(x: Execution): Step {
-    for (;;) {
-      if (this.#iterators === undefined) {
+    for (const cursor = this.#cursor; ; ) {
+      if (cursor.position < 0) {
         if (!this.#held) {
           const step = this.input.next(x)
           if (step !== ROW) return step
           this.#held = true
         }
-        this.#iterators = this.#iterate(x).map((set) => set[Symbol.iterator]())
+        cursor.start(x)
         this.#held = false
       }
       if (x.tick()) return YIELD
-      let any = false
-      this.#iterators.forEach((it, i) => {
-        const result = it?.next()
-        if (result === undefined || result.done) {
-          this.#iterators![i] = undefined
-          x.r[this.sets[i].register] = null
-        } else {
-          any = true
-          x.r[this.sets[i].register] = result.value
-        }
-      })
-      if (any) return ROW
-      this.#iterators = undefined
+      if (cursor.next()) {
+        for (let i = 0; i < this.sets.length; i++) x.r[this.sets[i].register] = cursor.values[i]
+        return ROW
+      }
+      cursor.close()
     }
+  }
+  override close(x: Execution): void {
+    this.#cursor.close()
+    super.close(x)
   }
   describe(): NodeDescription {
     return { name: 'ProjectSet' }

@@ -9,6 +9,8 @@ import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
+import { Arena } from '../vector/arena.ts'
+import { batchRows } from '../vector/rows.ts'
 import { keyPart } from './distinct.ts'
 import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
@@ -51,7 +53,7 @@ export class SharedRows {
       const { affected } = x
       let step: Step
       try {
-        step = this.plan.next(x)
+        step = this.plan.hasBatches ? this.plan.nextBatch(x) : this.plan.next(x)
       } finally {
         x.affected = affected
       }
@@ -61,13 +63,17 @@ export class SharedRows {
         return END
       }
       if (step !== ROW) return step
-      rows.push(
-        x,
-        this.outputs.map((o) => x.r[o]),
-      )
+      this.#keep(x, rows)
       rows.overflows(x)
     }
     return ROW
+  }
+  /** A plan without batches is not read ahead, because a recursion may never end. */
+  #keep(x: Execution, rows: KeptRows): void {
+    const batch = this.plan.hasBatches ? this.plan.batch! : undefined
+    const cells = this.outputs.map((o) => (batch === undefined ? x.r[o] : batch.column(o)))
+    if (batch === undefined) rows.push(x, cells)
+    else rows.append(x, cells, batch.count, batch.arena)
   }
   /** Forgets the rows: the next reader computes them anew. */
   reset(x: Execution): void {
@@ -87,10 +93,7 @@ function waitFor(x: Execution, rows: KeptRows): Step {
 
 /** Row `at` of kept rows into those registers that are not -1. */
 function load(x: Execution, rows: KeptRows, at: number, registers: readonly number[]): Step {
-  const row = rows.find(x, at)
-  if (row === undefined) return waitFor(x, rows)
-  for (let i = 0; i < registers.length; i++) if (registers[i] >= 0) x.r[registers[i]] = row[i]
-  return ROW
+  return rows.load(x, at, registers) ? ROW : waitFor(x, rows)
 }
 
 export class CteScan extends Operator {
@@ -98,6 +101,7 @@ export class CteScan extends Operator {
   readonly registers: readonly number[]
   readonly name: string
   readonly alias: string
+  readonly #arena = new Arena()
   #at = 0
 
   constructor(rows: SharedRows, registers: readonly number[], name: string, alias: string) {
@@ -124,7 +128,25 @@ export class CteScan extends Operator {
     if (step === ROW) this.#at++
     return step
   }
-  close(): void {}
+  override get hasBatches(): boolean {
+    return this.rowsOf.plan.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    const hasReturned = this.batch !== undefined
+    this.close()
+    if (hasReturned && x.spent) return YIELD
+    const step = this.rowsOf.produce(x, this.#at)
+    if (step !== ROW) return step
+    const { rows } = this.rowsOf.state(x)
+    this.batch = rows.batchAt(x, this.#at, batchRows(x, this.rowGoal, this.#at), this.registers, this.#arena)
+    if (this.batch === undefined) return waitFor(x, rows)
+    this.#at += this.batch.count
+    return ROW
+  }
+  close(): void {
+    this.#arena.release()
+    this.batch = undefined
+  }
   describe(): NodeDescription {
     return { name: 'CTE Scan', on: { kind: 'CTE', name: this.name }, alias: this.alias }
   }
@@ -167,6 +189,17 @@ export class WithTables extends OneInput {
     this.#ended = false
   }
   next(x: Execution): Step {
+    return this.#step(x, false)
+  }
+  override get hasBatches(): boolean {
+    return this.input.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    const step = this.#step(x, true)
+    this.batch = this.input.batch
+    return step
+  }
+  #step(x: Execution, inBatches: boolean): Step {
     if (!this.writesLast) {
       const step = this.#write(x)
       if (step !== END) return step
@@ -176,7 +209,7 @@ export class WithTables extends OneInput {
       this.input.open(x)
     }
     if (!this.#ended) {
-      const step = this.input.next(x)
+      const step = inBatches ? this.input.nextBatch(x) : this.input.next(x)
       if (step !== END || !this.writesLast) return step
       this.#ended = true
     }
@@ -192,6 +225,7 @@ export class WithTables extends OneInput {
   override close(x: Execution): void {
     if (this.#opened) this.input.close(x)
     this.#opened = false
+    this.batch = undefined
     for (const table of this.tables) table.reset(x)
   }
   describe(): NodeDescription {

@@ -7,12 +7,7 @@ import { BatchOperator } from '../vector/batch-operator.ts'
 import { firstRows, KeyTable } from '../vector/key-table.ts'
 import { BatchReader } from '../vector/rows.ts'
 import { sortedRest } from './hash-overflow.ts'
-import { OneInput } from './one-input.ts'
-
-function sameKey(a: Value, b: Value, type: Type): boolean {
-  if (a === null || b === null) return a === b
-  return type.key(a) === type.key(b)
-}
+import { SortedInput } from './sorted-input.ts'
 
 /** A key's part that no other sequence of parts can look like. */
 export function keyPart(value: Value, type: Type): string {
@@ -115,7 +110,7 @@ export class HashDistinct extends BatchOperator {
     })
     this.#limit = Number.POSITIVE_INFINITY
     if (sorted === undefined) return
-    const unique = new Unique(sorted, this.columns)
+    const unique = new Unique(sorted, this.columns, () => false)
     unique.require(this.needed)
     this.#rest = new BatchReader(unique, this.needed, () => false)
     this.#rest.open(x)
@@ -142,39 +137,19 @@ export class HashDistinct extends BatchOperator {
 }
 
 /** DISTINCT and DISTINCT ON over input sorted by the columns: the first row of each run. */
-export class Unique extends OneInput {
-  readonly columns: readonly { readonly register: number; readonly type: Type }[]
-  #last: Value[] | undefined
-
-  constructor(input: Operator, columns: readonly { readonly register: number; readonly type: Type }[]) {
-    super(input)
-    this.columns = columns
-  }
-  override require(needed: ReadonlySet<number>): void {
-    this.input.require(new Set([...needed, ...this.columns.map((c) => c.register)]))
-  }
-  override open(x: Execution): void {
-    this.#last = undefined
-    this.input.open(x)
-  }
-  next(x: Execution): Step {
+export class Unique extends SortedInput {
+  nextBatch(x: Execution): Step {
     for (;;) {
-      const step = this.input.next(x)
+      const step = this.reader.nextBatch(x)
       if (step !== ROW) return step
-      if (this.#isRepeated(x)) continue
-      this.#last ??= []
-      for (let i = 0; i < this.columns.length; i++) this.#last[i] = x.r[this.columns[i].register]
+      const batch = this.reader.batch!
+      const rows = this.equalKeys(batch)
+      let count = 0
+      for (let i = 0; i < batch.count; i++) if (rows[i] < this.keys.length) rows[count++] = i
+      if (count === 0) continue
+      this.batch = batch.select(rows, count)
       return ROW
     }
-  }
-  #isRepeated(x: Execution): boolean {
-    const last = this.#last
-    if (last === undefined) return false
-    for (let i = 0; i < last.length; i++) {
-      const { register, type } = this.columns[i]
-      if (!sameKey(x.r[register], last[i], type)) return false
-    }
-    return true
   }
   describe(): NodeDescription {
     return { name: 'Unique' }

@@ -72,6 +72,8 @@ export class LateRegisters extends Operator {
   readonly #make: (byColumn: ReadonlyMap<number, number>) => Operator
   readonly #byColumn: ReadonlyMap<number, number>
   #source: Operator | undefined
+  /** The plan is complete, so the source may be made. */
+  #isRequired = false
   #presence = -1
 
   constructor(make: (byColumn: ReadonlyMap<number, number>) => Operator, byColumn: ReadonlyMap<number, number>) {
@@ -89,7 +91,19 @@ export class LateRegisters extends Operator {
   protected override pipelinedInputs(): readonly Operator[] {
     return [this.source]
   }
-  require(_needed: ReadonlySet<number>): void {}
+  require(_needed: ReadonlySet<number>): void {
+    this.#isRequired = true
+  }
+  override get hasBatches(): boolean {
+    return this.#isRequired && this.source.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    const step = this.#source!.nextBatch(x)
+    if (step !== ROW) return step
+    const batch = this.#source!.batch!
+    this.batch = this.#presence < 0 ? batch : batch.with([this.#presence], [constantVector(true, batch.count)])
+    return ROW
+  }
   open(x: Execution): void {
     this.#presence = this.#byColumn.get(presence) ?? -1
     this.source.open(x)
@@ -100,6 +114,7 @@ export class LateRegisters extends Operator {
     return step
   }
   close(x: Execution): void {
+    this.batch = undefined
     this.#source?.close(x)
   }
   describe(): NodeDescription {

@@ -4,7 +4,7 @@
  *   │ block │ block │ … │ block │ newest rows │
  *     file, read where asked      memory
  *
- * Whoever asks for a row whose block is not there waits for it and asks again.
+ * An owner adds either rows or vectors, and reads either. Whoever asks for a row whose block is not there waits for it and asks again.
  *
  * Not here: what is done with the rows (window.ts, join.ts, basic.ts, sources.ts).
  */
@@ -15,8 +15,12 @@ import type { Type, Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
 import { type Account, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer, type SpillSpace } from '../spill.ts'
+import type { Arena } from '../vector/arena.ts'
+import { BareBatch, type Batch } from '../vector/batch.ts'
+import { ColumnStore, JoinedBatch } from '../vector/column-store.ts'
+import { type Vector, valueVector } from '../vector/vector.ts'
 
-/** Thrown by `get` where a row's block must be read first. */
+/** Thrown by `valueAt` where a row's block must be read first. */
 export const notHere = Symbol('notHere')
 
 interface Block {
@@ -26,6 +30,7 @@ interface Block {
   readonly bytes: number
   /** Decoded, and what they take. */
   rows: Value[][] | undefined
+  columns: readonly Vector[] | undefined
   memory: number
   /** When it was last asked for. */
   used: number
@@ -43,6 +48,8 @@ export class KeptRows {
   #serializer: RowSerializer | undefined
   /** Rows from `#written` on. */
   #newest: Value[][] = []
+  /** The same, if they came as vectors. */
+  #columns: readonly ColumnStore[] | undefined
   #written = 0
   #blocks: Block[] = []
   #loaded: Block[] = []
@@ -70,6 +77,19 @@ export class KeptRows {
     this.#account(x, rowBytes(row))
   }
 
+  /** Takes `count` rows by column; raises out_of_memory. */
+  append(x: Account, vectors: readonly Vector[], count: number, arena: Arena): void {
+    const columns = (this.#columns ??= vectors.map(() => new ColumnStore()))
+    let bytes = 0
+    for (let k = 0; k < columns.length; k++) {
+      bytes -= columns[k].size
+      columns[k].append(vectors[k], arena)
+      bytes += columns[k].size
+    }
+    this.count += count
+    this.#account(x, bytes)
+  }
+
   /** Puts the newest rows into the file when they are too many: true when `ready()` must be waited for before more come. */
   overflows(x: Account): boolean {
     if (this.#bytes <= x.session.cachedSettings.workMemory * this.#share || !x.session.spill.available) return false
@@ -80,11 +100,13 @@ export class KeptRows {
   }
 
   #spill(x: Account, serializer: RowSerializer): void {
-    const rows = this.#newest
+    const [rows, columns] = [this.#newest, this.#columns]
+    const rowAt = (i: number): Value[] => columns?.map((column) => column.valueAt(i)) ?? rows[i]
     this.#newest = []
+    this.#columns = undefined
     const { spill } = x.session
     const bytes = this.#bytes - this.#loaded.reduce((n, block) => n + block.memory, 0)
-    this.#waiting = this.#write(rows, serializer, spill).then(
+    this.#waiting = this.#write(rowAt, this.count - this.#written, serializer, spill).then(
       () => {
         this.#waiting = undefined
         if (this.#closed) this.#remove(spill)
@@ -106,7 +128,11 @@ export class KeptRows {
 
   /** The row; undefined while it is on its way: `ready()` waits for it. */
   find(x: Account, row: number): Value[] | undefined {
-    if (row >= this.#written) return this.#newest[row - this.#written]
+    if (row >= this.#written) {
+      const at = row - this.#written
+      if (this.#columns === undefined) return this.#newest[at]
+      return this.#columns.map((column) => column.valueAt(at))
+    }
     const block = this.#blockOf(row)
     block.used = ++this.#uses
     if (block.rows !== undefined) return block.rows[row - block.first]
@@ -122,14 +148,47 @@ export class KeptRows {
     return undefined
   }
 
+  /** As `find`, but puts the cells into those registers that are not -1. Returns whether the row is there. */
+  load(x: Execution, row: number, registers: readonly number[]): boolean {
+    const columns = row >= this.#written ? this.#columns : undefined
+    const values = columns === undefined ? this.find(x, row) : undefined
+    if (columns === undefined && values === undefined) return false
+    for (let k = 0; k < registers.length; k++)
+      if (registers[k] >= 0) x.r[registers[k]] = values ? values[k] : columns![k].valueAt(row - this.#written)
+    return true
+  }
+
   /**
    * As `find`, for those deep in a computation: `notHere` goes up to the operator, which waits and does the computation
    * again. So whoever asks must have changed nothing that doing it twice would spoil.
    */
-  get(x: Account, row: number): Value[] {
+  valueAt(x: Account, row: number, column: number): Value {
+    if (row >= this.#written && this.#columns !== undefined) return this.#columns[column].valueAt(row - this.#written)
     const found = this.find(x, row)
     if (found === undefined) throw notHere
-    return found
+    return found[column]
+  }
+
+  /** Returns appended rows from `row` on, at least one and at most `most`, with column k in `registers[k]`. Otherwise as `find`. */
+  batchAt(x: Execution, row: number, most: number, registers: readonly number[], arena: Arena): Batch | undefined {
+    let [columns, first, end]: [readonly Vector[] | undefined, number, number] = [
+      this.#columns,
+      this.#written,
+      this.count,
+    ]
+    if (row < first) {
+      if (this.find(x, row) === undefined) return undefined
+      const block = this.#blockOf(row)
+      const rows = block.rows!
+      columns = block.columns ??= rows[0].map((_, k) => valueVector(rows.map((values) => values[k])))
+      first = block.first
+      end = first + block.count
+    }
+    if (columns === undefined) return undefined
+    const count = Math.min(most, end - row)
+    const positions = arena.integers()
+    for (let i = 0; i < count; i++) positions[i] = row - first + i
+    return new JoinedBatch(new BareBatch(count, arena, x.r), { registers, columns }, positions, arena)
   }
 
   close(x: Account): void {
@@ -137,6 +196,7 @@ export class KeptRows {
     this.#closed = true
     this.count = 0
     this.#newest = []
+    this.#columns = undefined
     this.#blocks = []
     this.#loaded = []
     this.#last = undefined
@@ -163,22 +223,31 @@ export class KeptRows {
     else x.shrink(-bytes)
   }
 
-  async #write(rows: readonly Value[][], serializer: RowSerializer, spill: SpillSpace): Promise<void> {
+  async #write(
+    rowAt: (i: number) => Value[],
+    count: number,
+    serializer: RowSerializer,
+    spill: SpillSpace,
+  ): Promise<void> {
     this.#file ??= await spill.create()
     const out = new ByteWriter(knobs.rowStoreBlockBytes * 2)
     let first = this.#written
-    for (let i = 0; i < rows.length; i++) {
-      serializer.write(rows[i], out)
-      if (out.length < knobs.rowStoreBlockBytes && i < rows.length - 1) continue
+    for (let i = 0, memory = 0; i < count; i++) {
+      const row = rowAt(i)
+      serializer.write(row, out)
+      // Narrow rows take far more memory when they are read than on disk.
+      memory += rowBytes(row)
+      if (out.length < knobs.rowStoreBlockBytes && memory < 2 * knobs.rowStoreBlockBytes && i < count - 1) continue
+      memory = 0
       const block = { first, count: this.#written + i + 1 - first, position: this.#fileBytes, bytes: out.length }
       await this.#file.write(out.buffer, 0, out.length, this.#fileBytes)
       if (this.#closed) return
-      this.#blocks.push({ ...block, rows: undefined, memory: 0, used: 0 })
+      this.#blocks.push({ ...block, rows: undefined, columns: undefined, memory: 0, used: 0 })
       this.#fileBytes += out.length
       first += block.count
       out.reset()
     }
-    this.#written += rows.length
+    this.#written += count
   }
 
   async #read(x: Account, block: Block): Promise<void> {
@@ -208,7 +277,7 @@ export class KeptRows {
       const block = loaded[oldest]
       loaded[oldest] = loaded[loaded.length - 1]
       loaded.pop()
-      block.rows = undefined
+      block.rows = block.columns = undefined
       this.#account(x, -block.memory)
     }
   }

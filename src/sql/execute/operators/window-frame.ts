@@ -1,5 +1,5 @@
 /**
- * Which rows of a partition are a row's peers and its frame. Rows are asked about in their order, so bounds that depend
+ * Which of the kept rows are a row's peers and its frame. Rows are asked about in their order, so bounds that depend
  * on values only ever move forward; to go back to an earlier row starts them anew.
  *
  * Not here: what is computed over a frame (window.ts).
@@ -30,7 +30,7 @@ export class PeerGroups {
   start(group: number): number {
     return this.#starts[group]
   }
-  /** @param rows of the partition. */
+  /** @param rows the number of kept rows. */
   end(group: number, rows: number): number {
     return group + 1 < this.#count ? this.#starts[group + 1] : rows
   }
@@ -75,6 +75,10 @@ interface Pointer {
 }
 
 export class Frames {
+  /** The current partition's first row, and the row after its last. */
+  first = 0
+  limit = 0
+  readonly excludes: boolean
   readonly #options: FrameOptions
   readonly #x: Execution
   readonly #rows: KeptRows
@@ -92,11 +96,9 @@ export class Frames {
     this.#rows = rows
     this.#orderAt = orderAt
     this.#peers = peers
+    this.excludes = options.frame.exclude !== 'none'
     this.#startOffset = this.#offset(options.startOffset, 'starting')
     this.#endOffset = this.#offset(options.endOffset, 'ending')
-  }
-  get excludes(): boolean {
-    return this.#options.frame.exclude !== 'none'
   }
   peersStart(row: number): number {
     return this.#peers.start(this.#peers.of(row))
@@ -121,10 +123,10 @@ export class Frames {
   }
   #bound(row: number, bound: Frame['start'], isStart: boolean): number {
     const { mode } = this.#options.frame
-    const count = this.#rows.count
+    const { first, limit: count } = this
     switch (bound.kind) {
       case 'unbounded preceding':
-        return 0
+        return first
       case 'unbounded following':
         return count
       case 'current':
@@ -135,13 +137,13 @@ export class Frames {
     const preceding = bound.kind === 'preceding'
     if (mode === 'rows') {
       const at = preceding ? row - Number(offset) : row + Number(offset)
-      return Math.min(count, Math.max(0, isStart ? at : at + 1))
+      return Math.min(count, Math.max(first, isStart ? at : at + 1))
     }
     if (mode === 'groups') {
       const group = this.#peers.of(row) + (preceding ? -Number(offset) : Number(offset))
       const wanted = isStart ? group : group + 1
-      if (wanted < 0) return 0
-      return wanted >= this.#peers.count ? count : this.#peers.start(wanted)
+      if (wanted < 0) return first
+      return wanted >= this.#peers.count ? count : Math.min(count, Math.max(first, this.#peers.start(wanted)))
     }
     return this.#rangeBound(row, preceding, offset, isStart)
   }
@@ -149,18 +151,18 @@ export class Frames {
     const { startInRange, endInRange, order } = this.#options
     const inRange = (isStart ? startInRange : endInRange)!
     const at = this.#orderAt
-    const base = this.#rows.get(this.#x, row)[at]
+    const base = this.#rows.valueAt(this.#x, row, at)
     if (base === null) return isStart ? this.peersStart(row) : this.peersEnd(row)
-    const [{ descending, nullsFirst }] = order
-    const count = this.#rows.count
+    const { descending, nullsFirst } = order[0]
+    const count = this.limit
     const sub = preceding !== descending
     const less = isStart ? descending : !descending
     // Values in order: for a start, skip those before base ± offset; for an end, take those up to it.
     const pointer = isStart ? this.#startPointer : this.#endPointer
-    if (row < pointer.row) pointer.at = 0
+    if (row < pointer.row || pointer.at < this.first) pointer.at = this.first
     pointer.row = row
     for (; pointer.at < count; pointer.at++) {
-      const value = this.#rows.get(this.#x, pointer.at)[at]
+      const value = this.#rows.valueAt(this.#x, pointer.at, at)
       if (value === null) {
         if (nullsFirst) continue
         break

@@ -1,102 +1,110 @@
 /**
- * Window functions. Input arrives sorted by partition and order keys; one partition at a time is kept, in memory or on
- * disk, and goes on row by row with the functions' results in registers.
+ * Window functions. Input arrives sorted by partition and order keys. Whole partitions are kept, in memory or on disk: one,
+ * and those that end in the same batch. They go on in batches with the functions' results.
  *
- *   a kept row   │ registers read above │ arguments of function 1, its filter │ arguments of function 2, … │
+ *   kept columns   │ registers read above │ arguments of function 1, its filter │ arguments of function 2, … │
  *
- * Frames of aggregates move: rows that left are undone when the aggregate can, else it starts at the frame's start.
- * Work on a row may be broken off (a block must be read, the slice is over) and is taken up where it was.
- *
- * Not here: frames' bounds (window-frame.ts), where rows are kept (row-store.ts).
+ * Not here: the functions' states (window-calls.ts), frames' bounds (window-frame.ts), where rows are kept (row-store.ts).
  */
-import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import type { AggregateCode, CallSite, WindowCode, WindowPartition } from '../../functions/function.ts'
+import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { boolOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { rowBytes } from '../../types/value-bytes.ts'
-import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
-import { OneInput } from './one-input.ts'
+import { valueBytes } from '../../types/value-bytes.ts'
+import type { Execution, NodeDescription, Operator } from '../execution.ts'
+import { Arena, ascending } from '../vector/arena.ts'
+import type { Batch } from '../vector/batch.ts'
+import { evaluateAll } from '../vector/evaluate.ts'
+import { batchRows } from '../vector/rows.ts'
+import { type Expression, registerExpression } from '../vector/term.ts'
+import { newValues, type Vector, valueVector } from '../vector/vector.ts'
 import { KeptRows, notHere } from './row-store.ts'
+import { type RunKey, SortedInput } from './sorted-input.ts'
+import { type Call, MovingAggregate, PartitionCall, turn, type WindowFunction } from './window-calls.ts'
 import { type FrameOptions, Frames, PeerGroups } from './window-frame.ts'
 
-export interface WindowFunction {
-  readonly window: WindowCode | undefined
-  readonly aggregate: AggregateCode | undefined
-  readonly site: CallSite
-  readonly args: readonly Eval[]
-  readonly filter: Eval | undefined
-  readonly output: number
-  readonly uses: ReadonlySet<number>
-}
-
 export interface WindowOptions extends FrameOptions {
-  readonly partition: readonly { readonly register: number; readonly type: Type }[]
+  readonly partition: readonly RunKey[]
   readonly functions: readonly WindowFunction[]
   readonly offsetUses: ReadonlySet<number>
   /** Types of registers, for spilling. */
   readonly typeOfRegister: (register: number) => Type | undefined
+  readonly isOrderVisible: () => boolean
 }
 
-/** Thrown where the slice is over. */
-const turn = Symbol('turn')
+/** A batch of the input, of which the rows from `from` on are not kept yet. */
+interface Arrived {
+  readonly vectors: readonly Vector[]
+  /** See `equalKeys`. */
+  readonly equal: Int32Array
+  readonly count: number
+  readonly arena: Arena
+  from: number
+}
 
-export class WindowOperator extends OneInput {
+/** A batch of the output, whose results are known up to `row` and, of that row, up to `call`. */
+interface Leaving {
+  readonly batch: Batch
+  readonly results: Value[][]
+  row: number
+  call: number
+  bytes: number
+}
+
+export class WindowOperator extends SortedInput {
   readonly options: WindowOptions
+  readonly #outputs: readonly number[]
+  readonly #arena = new Arena()
   #registers: number[] = []
-  #partitionAt: number[] = []
-  #orderAt: number[] = []
-  /** Where each function's arguments begin in a kept row. */
+  /** The kept columns. */
+  #columns: readonly Expression[] = []
+  /** Where each function's arguments begin among them. */
   #argsAt: number[] = []
   #types: readonly (Type | undefined)[] = []
   #rows: KeptRows | undefined
+  /** The first row of each kept partition after the first. */
+  #starts: number[] = []
+  #partition = 0
   #peers = new PeerGroups()
-  #peerBytes = 0
+  /** Set while the kept partitions are being returned. */
   #frames: Frames | undefined
   #calls: Call[] = []
-  #first: Value[] | undefined
-  #previous: Value[] | undefined
-  /** A row of the input is in the registers and not kept yet. */
-  #arrived = false
-  /** The first row of the next partition. */
-  #next: Value[] | undefined
-  /** All of the partition is there. */
+  #arrived: Arrived | undefined
+  #leaving: Leaving | undefined
+  /** The kept partitions are whole. */
   #whole = false
-  #at = 0
-  #call = 0
   #inputEnded = false
+  #at = 0
+  #returned = 0
 
   constructor(input: Operator, options: WindowOptions) {
-    super(input)
+    const { partition, order, frame, functions } = options
+    const hasPeers = frame.mode !== 'rows' || frame.exclude !== 'none' || functions.some((f) => f.window !== undefined)
+    super(input, hasPeers ? [...partition, ...order] : partition, options.isOrderVisible)
     this.options = options
+    this.#outputs = functions.map((f) => f.output)
   }
   override produces(): readonly number[] {
-    return [...this.input.produces(), ...this.options.functions.map((f) => f.output)]
+    return [...this.input.produces(), ...this.#outputs]
   }
   override require(needed: ReadonlySet<number>): void {
-    const { partition, order, functions, offsetUses } = this.options
-    const keys = [...partition, ...order].map((k) => k.register)
-    const all = new Set([...needed, ...offsetUses, ...keys])
-    for (const f of functions) for (const u of f.uses) all.add(u)
+    const { order, functions, offsetUses, startInRange, endInRange } = this.options
     const produced = this.input.produced()
-    // A key may be a column of an outer query.
-    this.#registers = [...all].filter((r) => produced.has(r) || keys.includes(r))
-    this.#partitionAt = partition.map((p) => this.#registers.indexOf(p.register))
-    this.#orderAt = order.map((o) => this.#registers.indexOf(o.register))
-    let at = this.#registers.length
-    this.#argsAt = functions.map((f) => {
-      const start = at
-      at += f.args.length + (f.filter === undefined ? 0 : 1)
+    const above = [...this.needed, ...needed, ...offsetUses].filter((r) => produced.has(r))
+    // RANGE offsets are relative to the first column, which may be of an outer query.
+    this.#registers = [...new Set((startInRange ?? endInRange) ? [order[0].register, ...above] : above)]
+    const columns = this.#registers.map(registerExpression)
+    this.#argsAt = functions.map(({ args, filter }) => {
+      const start = columns.length
+      columns.push(...args, ...(filter === undefined ? [] : [filter]))
       return start
     })
-    this.input.require(all)
+    this.#columns = columns
+    super.require(needed, [...offsetUses, ...columns.flatMap(({ uses }) => [...uses])])
   }
   override open(x: Execution): void {
+    this.#reset(x)
     this.#types = this.#cellTypes(x)
-    this.#first = undefined
-    this.#next = undefined
-    this.#arrived = false
-    this.#inputEnded = false
-    this.input.open(x)
+    super.open(x)
   }
   #cellTypes(x: Execution): readonly (Type | undefined)[] {
     const { typeOfRegister, functions } = this.options
@@ -108,304 +116,149 @@ export class WindowOperator extends OneInput {
     }
     return cells
   }
-  next(x: Execution): Step {
-    const rows = this.#rows
-    if (rows?.waiting) return this.#wait(x, rows)
+  nextBatch(x: Execution): Step {
+    if (this.#rows?.waiting) return this.#wait(x)
+    if (this.#leaving === undefined) this.#arena.advance()
     try {
       for (;;) {
         if (this.#frames !== undefined) {
           if (this.#at < this.#rows!.count) return this.#emit(x)
-          this.#endPartition(x)
+          this.#dropPartitions(x)
         }
         if (!this.#whole) {
           const step = this.#fill(x)
-          if (step !== END) return step
-          if (this.#rows === undefined) return END
+          if (step !== END || this.#rows === undefined) return step
           this.#whole = true
         }
         this.#begin(x)
       }
     } catch (thrown) {
-      if (thrown === notHere) return this.#wait(x, this.#rows!)
+      if (thrown === notHere) return this.#wait(x)
       if (thrown === turn) return YIELD
       throw thrown
     }
   }
-  #wait(x: Execution, rows: KeptRows): Step {
-    x.blocker = rows
+  #wait(x: Execution): Step {
+    x.blocker = this.#rows
     return WAIT
   }
-  /** Takes in a partition. END: it is whole, or there is none. */
+  /** Takes in partitions. END: they are whole, or there are none. */
   #fill(x: Execution): Step {
-    if (this.#next !== undefined) {
-      const row = this.#next
-      this.#next = undefined
-      this.#keep(x, row)
-    }
-    for (;;) {
-      if (this.#inputEnded) return END
-      if (!this.#arrived) {
-        const step = this.input.next(x)
-        if (step === END) {
-          this.#inputEnded = true
-          return END
-        }
+    const keys = this.options.partition.length
+    while (!this.#inputEnded) {
+      if (this.#arrived === undefined) {
+        const step = this.reader.nextBatch(x)
+        this.#inputEnded = step === END
         if (step !== ROW) return step
-        this.#arrived = true
+        const batch = this.reader.batch!
+        const vectors = evaluateAll(x, batch, this.#columns)
+        const count = vectors[0]?.count ?? batch.count
+        this.#arrived = { vectors, equal: this.equalKeys(batch), count, arena: batch.arena, from: 0 }
       }
-      const row = this.#take(x)
-      this.#arrived = false
-      if (this.#first !== undefined && !this.#samePartition(this.#first, row)) {
-        this.#next = row
-        return END
-      }
-      this.#keep(x, row)
-      const rows = this.#rows!
-      if (rows.overflows(x)) return this.#wait(x, rows)
-      if (rows.count % knobs.windowRowsPerClockCheck === 0 && x.spent) return YIELD
+      const { equal, count, from } = this.#arrived
+      // The batch's last partition may go on in the next one.
+      let end = count - 1
+      while (end >= from && equal[end] >= keys) end--
+      if (end === from && this.#rows !== undefined) return END
+      this.#keep(x, this.#arrived, end > from ? end : count)
+      if (end > from) return END
+      this.#arrived = undefined
+      if (this.#rows!.overflows(x)) return this.#wait(x)
     }
+    return END
   }
-  #take(x: Execution): Value[] {
-    const registers = this.#registers
-    const row = new Array<Value>(this.#types.length)
-    let at = 0
-    for (; at < registers.length; at++) row[at] = x.r[registers[at]]
-    for (const f of this.options.functions) {
-      const counts = f.filter === undefined || f.filter(x) === true
-      for (let i = 0; i < f.args.length; i++) row[at++] = counts ? f.args[i](x) : null
-      if (f.filter !== undefined) row[at++] = counts
+  #keep(x: Execution, arrived: Arrived, to: number): void {
+    const { vectors, equal, count, arena, from } = arrived
+    const rows = (this.#rows ??= new KeptRows(this.#types))
+    const peers = this.#peers
+    const { bytes } = peers
+    for (let i = from, row = rows.count; i < to; i++, row++) {
+      if (equal[i] < this.keys.length) peers.add(row)
+      if (equal[i] < this.options.partition.length && row > 0) this.#starts.push(row)
     }
-    return row
-  }
-  #keep(x: Execution, row: Value[]): void {
-    if (this.#first === undefined) {
-      this.#first = row
-      this.#rows = new KeptRows(this.#types)
-      this.#peers = new PeerGroups()
-      this.#peers.add(0)
-    } else if (!this.#arePeers(this.#previous!, row)) this.#peers.add(this.#rows!.count)
-    const grown = this.#peers.bytes - this.#peerBytes
-    this.#peerBytes += grown
-    x.grow(grown)
-    this.#previous = row
-    this.#rows!.push(x, row)
-  }
-  #samePartition(a: readonly Value[], b: readonly Value[]): boolean {
-    return sameKeys(a, b, this.options.partition, this.#partitionAt)
-  }
-  #arePeers(a: readonly Value[], b: readonly Value[]): boolean {
-    return sameKeys(a, b, this.options.order, this.#orderAt)
-  }
-  #restore(x: Execution, row: number): void {
-    const values = this.#rows!.get(x, row)
-    for (let i = 0; i < this.#registers.length; i++) x.r[this.#registers[i]] = values[i]
+    x.grow(peers.bytes - bytes)
+    const part = to - from === count ? undefined : ascending.subarray(from)
+    rows.append(x, part ? vectors.map((vector) => vector.take(part, to - from, arena)) : vectors, to - from, arena)
+    arrived.from = to
   }
   #begin(x: Execution): void {
-    this.#restore(x, 0)
     const rows = this.#rows!
-    const frames = new Frames(this.options, x, rows, this.#orderAt[0], this.#peers)
-    this.#calls = this.options.functions.map((f, i) =>
-      f.window === undefined
-        ? new MovingAggregate(f, this.#argsAt[i], rows, frames, () => this.#working(x))
-        : new PartitionCall(f, this.#argsAt[i], rows, frames),
+    for (const register of this.options.offsetUses) {
+      const column = this.#registers.indexOf(register)
+      if (column >= 0) x.r[register] = rows.valueAt(x, 0, column)
+    }
+    const frames = new Frames(this.options, x, rows, 0, this.#peers)
+    this.#calls = this.options.functions.map(
+      (f, i) => new (f.window === undefined ? MovingAggregate : PartitionCall)(f, this.#argsAt[i], rows, frames),
     )
-    this.#at = 0
-    this.#call = 0
+    this.#at = this.#partition = 0
     this.#frames = frames
   }
-  #working(x: Execution): void {
-    if (x.tick()) throw turn
-  }
-  /** Computes what is left of the row under way, and hands it on. */
   #emit(x: Execution): Step {
-    if (x.tick()) return YIELD
-    const { functions } = this.options
-    for (; this.#call < functions.length; this.#call++)
-      this.#calls[this.#call].result = this.#calls[this.#call].compute(x, this.#at)
-    this.#restore(x, this.#at)
-    for (let i = 0; i < functions.length; i++) x.r[functions[i].output] = this.#calls[i].result
-    this.#call = 0
-    this.#at++
+    if (this.#leaving === undefined) {
+      const most = this.isOrderVisible() ? 1 : batchRows(x, this.rowGoal, this.#returned)
+      const batch = this.#rows!.batchAt(x, this.#at, most, this.#registers, this.#arena)
+      if (batch === undefined) return this.#wait(x)
+      this.#leaving = { batch, results: this.#calls.map(() => newValues(batch.count)), row: 0, call: 0, bytes: 0 }
+    }
+    const leaving = this.#leaving
+    try {
+      this.#compute(x, leaving)
+    } catch (error) {
+      if (!(error instanceof DbError) || leaving.row === 0) throw error
+      this.#arena.failure = error
+    }
+    const { batch, results, row: count } = leaving
+    const vectors = results.map((values) => valueVector(count < batch.count ? values.slice(0, count) : values))
+    this.batch = batch.slice(0, count).with(this.#outputs, vectors)
+    this.#leaving = undefined
+    this.#at += count
+    this.#returned += count
     return ROW
   }
-  #endPartition(x: Execution): void {
-    this.#rows?.close(x)
-    this.#rows = undefined
-    this.#frames = undefined
+  #compute(x: Execution, leaving: Leaving): void {
+    const { results, batch } = leaving
+    const calls = this.#calls
+    const frames = this.#frames!
+    while (leaving.row < batch.count && leaving.bytes < knobs.maxBatchValueBytes) {
+      const i = leaving.row
+      if (this.#at + i === frames.limit) {
+        frames.first = frames.limit
+        frames.limit = this.#starts[this.#partition++] ?? this.#rows!.count
+      }
+      for (; leaving.call < calls.length; leaving.call++) {
+        const own = results[leaving.call]
+        const result = (own[i] = calls[leaving.call].compute(x, this.#at + i))
+        if (typeof result !== 'number' && (i === 0 || result !== own[i - 1])) leaving.bytes += valueBytes(result)
+      }
+      leaving.call = 0
+      leaving.row++
+      if (x.tick()) throw turn
+    }
+  }
+  #dropPartitions(x: Execution): void {
+    if (this.#rows === undefined) return
+    this.#rows.close(x)
     for (const call of this.#calls) x.shrink(call.bytes)
+    x.shrink(this.#peers.bytes)
+    this.#rows = this.#frames = undefined
     this.#calls = []
+    this.#starts = []
+    this.#peers = new PeerGroups()
     this.#whole = false
-    this.#first = undefined
-    this.#previous = undefined
-    x.shrink(this.#peerBytes)
-    this.#peerBytes = 0
+  }
+  #reset(x: Execution): void {
+    this.#dropPartitions(x)
+    this.#arena.release()
+    this.#arrived = this.#leaving = undefined
+    this.#inputEnded = false
+    this.#returned = 0
   }
   override close(x: Execution): void {
-    this.input.close(x)
-    this.#endPartition(x)
+    super.close(x)
+    this.#reset(x)
   }
   describe(): NodeDescription {
     return { name: 'WindowAgg' }
-  }
-}
-
-function sameKeys(
-  a: readonly Value[],
-  b: readonly Value[],
-  keys: readonly { readonly type: Type }[],
-  positions: readonly number[],
-): boolean {
-  for (let k = 0; k < keys.length; k++) {
-    const left = a[positions[k]]
-    const right = b[positions[k]]
-    if (left !== right && (left === null || right === null || keys[k].type.compare(left, right) !== 0)) return false
-  }
-  return true
-}
-
-/** A function over one partition: asked for its value at each row in turn. */
-interface Call {
-  result: Value
-  /** Throws `notHere` and `turn`, and goes on where it was when asked again. */
-  compute(x: Execution, row: number): Value
-  /** What its state takes, accounted for with the execution. */
-  readonly bytes: number
-}
-
-class PartitionCall implements Call, WindowPartition {
-  result: Value
-  readonly bytes = 0
-  readonly rows: number
-  current = 0
-  readonly #call: WindowFunction
-  readonly #argsAt: number
-  readonly #kept: KeptRows
-  readonly #frames: Frames
-  #state: unknown
-  #begun = false
-  #x: Execution | undefined
-
-  constructor(call: WindowFunction, argsAt: number, rows: KeptRows, frames: Frames) {
-    this.#call = call
-    this.#argsAt = argsAt
-    this.#kept = rows
-    this.#frames = frames
-    this.rows = rows.count
-  }
-  get peersStart(): number {
-    return this.#frames.peersStart(this.current)
-  }
-  get peersEnd(): number {
-    return this.#frames.peersEnd(this.current)
-  }
-  get frameRows(): number {
-    return this.#frames.rows(this.current)
-  }
-  frameRow(n: number): number {
-    return this.#frames.row(this.current, n)
-  }
-  argument(index: number, row: number): Value {
-    return this.#kept.get(this.#x!, row)[this.#argsAt + index]
-  }
-  compute(x: Execution, row: number): Value {
-    this.#x = x
-    this.current = row
-    if (!this.#begun) this.#state = this.#call.window!.init(this.#call.site, x.types)
-    this.#begun = true
-    return this.#call.window!.value(this, this.#state)
-  }
-}
-
-class MovingAggregate implements Call {
-  result: Value
-  bytes = 0
-  readonly #call: WindowFunction
-  readonly #argsAt: number
-  readonly #rows: KeptRows
-  readonly #frames: Frames
-  readonly #working: () => void
-  #state: unknown
-  /** The state holds the rows from `#start` to `#end`. */
-  #start = 0
-  #end = 0
-  /** The row under way, and its frame. */
-  #row = -1
-  #from = 0
-  #to = 0
-  /** The result is that of the state. */
-  #finished = false
-  readonly #args: Value[] = []
-
-  constructor(call: WindowFunction, argsAt: number, rows: KeptRows, frames: Frames, working: () => void) {
-    this.#call = call
-    this.#argsAt = argsAt
-    this.#rows = rows
-    this.#frames = frames
-    this.#working = working
-  }
-  compute(x: Execution, row: number): Value {
-    const code = this.#call.aggregate!
-    const frames = this.#frames
-    if (this.#row !== row) this.#enter(x, row)
-    for (; this.#start < this.#from; this.#start++) {
-      this.#working()
-      const args = this.#argsOf(x, this.#start)
-      if (args !== undefined)
-        this.#state = args.length === 1 ? code.unstep!(this.#state, args[0]) : code.unstep!(this.#state, ...args)
-      this.#finished = false
-    }
-    for (; this.#end < this.#to; this.#end++) {
-      this.#working()
-      if (frames.excludes && frames.excluded(row, this.#end)) continue
-      const args = this.#argsOf(x, this.#end)
-      if (args !== undefined)
-        this.#state = args.length === 1 ? code.step(this.#state, args[0]) : code.step(this.#state, ...args)
-      if (args !== undefined && code.collects) this.#count(x, rowBytes(args))
-      this.#finished = false
-    }
-    if (this.#finished) return this.result
-    const result = code.finish(this.#state, x.types)
-    this.#finished = true
-    return result
-  }
-  /** Begins a row: decides whether its frame goes on from the last one's. */
-  #enter(x: Execution, row: number): void {
-    const code = this.#call.aggregate!
-    const from = this.#frames.start(row)
-    const to = Math.max(from, this.#frames.end(row))
-    const anew =
-      this.#row < 0 ||
-      this.#frames.excludes ||
-      from < this.#start ||
-      to < this.#end ||
-      (from > this.#start && code.unstep === undefined) ||
-      (from >= this.#end && from > this.#start)
-    if (anew) {
-      this.#state = code.init(this.#call.site, x.types)
-      this.#count(x, -this.bytes)
-      this.#start = from
-      this.#end = from
-      this.#finished = false
-    }
-    this.#from = from
-    this.#to = to
-    this.#row = row
-  }
-  #count(x: Execution, bytes: number): void {
-    this.bytes += bytes
-    x.grow(bytes)
-  }
-  /** Returns a row's arguments, valid until the next call. Undefined if the row does not count. */
-  #argsOf(x: Execution, row: number): Value[] | undefined {
-    const values = this.#rows.get(x, row)
-    const { args, filter, aggregate } = this.#call
-    const at = this.#argsAt
-    if (filter !== undefined && values[at + args.length] !== true) return undefined
-    const own = this.#args
-    for (let i = 0; i < args.length; i++) {
-      if (values[at + i] === null && aggregate!.strict) return undefined
-      own[i] = values[at + i]
-    }
-    return own
   }
 }

@@ -1,4 +1,4 @@
-/** Rows from elsewhere than tables: functions in FROM, system relations, set operations. */
+/** Rows from elsewhere than tables: functions in FROM and system relations. */
 
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
@@ -9,8 +9,8 @@ import { SqlArray } from '../../types/container/array.ts'
 import { requireShape, type SqlRecord } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
-import { allOf } from '../journal.ts'
 import type { Condition } from '../operators/basic.ts'
+import { SetCursor } from '../operators/set-cursor.ts'
 import { xmaxColumn, xminColumn } from '../version-columns.ts'
 import { keyColumn, presenceColumn } from './scan.ts'
 
@@ -31,16 +31,14 @@ export class FunctionScan extends Operator {
   /** Of the function; of several the alias. */
   readonly name: string
   readonly alias: string
-  #iterators: (Iterator<Value> | undefined)[] = []
-  readonly #iterate: (x: Execution) => Iterable<Value>[]
-  #ordinal = 0
+  readonly #cursor: SetCursor
   /** Types that records have had, and may have. */
   #checked: readonly Type[] | undefined
 
   constructor(functions: readonly TableFunction[], ordinality: number, name: string, alias: string) {
     super()
     this.functions = functions
-    this.#iterate = allOf(functions.map((f) => f.iterate))
+    this.#cursor = new SetCursor(functions.map((f) => f.iterate))
     this.ordinality = ordinality
     this.name = name
     this.alias = alias
@@ -50,27 +48,20 @@ export class FunctionScan extends Operator {
   }
   require(): void {}
   open(_x: Execution): void {
-    this.#iterators = []
-    this.#ordinal = 0
+    this.#cursor.close()
   }
   next(x: Execution): Step {
-    if (this.#iterators.length === 0) this.#iterators = this.#iterate(x).map((rows) => rows[Symbol.iterator]())
+    const cursor = this.#cursor
+    if (cursor.position < 0) cursor.start(x)
     if (x.tick()) return YIELD
-    let any = false
+    if (!cursor.next()) return END
     for (let i = 0; i < this.functions.length; i++) {
       const f = this.functions[i]
-      const result = this.#iterators[i]?.next()
-      if (result === undefined || result.done) {
-        this.#iterators[i] = undefined
-        for (const r of f.registers) if (r >= 0) x.r[r] = null
-        continue
-      }
-      any = true
       if (!f.composite) {
-        if (f.registers[0] >= 0) x.r[f.registers[0]] = result.value
+        if (f.registers[0] >= 0) x.r[f.registers[0]] = cursor.values[i]
         continue
       }
-      const record = result.value as SqlRecord | null
+      const record = cursor.values[i] as SqlRecord | null
       if (f.shape !== undefined && record !== null && record.types !== this.#checked) {
         requireShape(record, f.shape, x.types)
         this.#checked = record.types
@@ -79,14 +70,11 @@ export class FunctionScan extends Operator {
       for (let k = 0; k < registers.length; k++)
         if (registers[k] >= 0) x.r[registers[k]] = record === null ? null : (record.values[k] ?? null)
     }
-    if (!any) return END
-    this.#ordinal++
-    if (this.ordinality >= 0) x.r[this.ordinality] = this.#ordinal
+    if (this.ordinality >= 0) x.r[this.ordinality] = cursor.position
     return ROW
   }
   close(): void {
-    for (const it of this.#iterators) it?.return?.()
-    this.#iterators = []
+    this.#cursor.close()
   }
   describe(): NodeDescription {
     return { name: 'Function Scan', on: { kind: 'Function', name: this.name }, alias: this.alias }
@@ -226,62 +214,6 @@ function indexed(
     byColumn.set(column, index)
   }
   return index.get(type.key(value)) ?? []
-}
-
-/** INTERSECT and EXCEPT, with or without ALL: different rows with their counts on either side, each as often as it stays. */
-export class SetOperationScan extends Operator {
-  readonly op: 'intersect' | 'except'
-  readonly all: boolean
-  readonly groups: Operator
-  /** Registers of the counts. */
-  readonly left: number
-  readonly right: number
-  #repeat = 0
-
-  constructor(op: 'intersect' | 'except', all: boolean, groups: Operator, left: number, right: number) {
-    super()
-    this.op = op
-    this.all = all
-    this.groups = groups
-    this.left = left
-    this.right = right
-  }
-  produces(): readonly number[] {
-    return this.groups.produces()
-  }
-  override inputs(): readonly Operator[] {
-    return this.groups.inputs()
-  }
-  require(needed: ReadonlySet<number>): void {
-    this.groups.require(needed)
-  }
-  open(x: Execution): void {
-    this.#repeat = 0
-    this.groups.open(x)
-  }
-  next(x: Execution): Step {
-    while (this.#repeat === 0) {
-      const step = this.groups.next(x)
-      if (step !== ROW) return step
-      this.#repeat = this.#times(x.r[this.left], x.r[this.right])
-    }
-    this.#repeat--
-    return ROW
-  }
-  #times(left: number, right: number): number {
-    if (this.op === 'intersect') return this.all ? Math.min(left, right) : left > 0 && right > 0 ? 1 : 0
-    return this.all ? Math.max(0, left - right) : left > 0 && right === 0 ? 1 : 0
-  }
-  close(x: Execution): void {
-    this.groups.close(x)
-  }
-  describe(): NodeDescription {
-    const command = `${this.op === 'intersect' ? 'Intersect' : 'Except'}${this.all ? ' All' : ''}`
-    return {
-      name: `HashSetOp ${command}`,
-      properties: { 'Node Type': 'SetOp', Strategy: 'Hashed', Command: command },
-    }
-  }
 }
 
 /** Catalog rows are computed, so their contents serve as their version and their key. */

@@ -146,14 +146,19 @@ export class RowStore {
   }
 }
 
+interface Columns {
+  readonly registers: readonly number[]
+  readonly columns: readonly Vector[]
+}
+
 /** Kept rows beside the rows of a batch. */
 export class JoinedBatch extends Batch {
   readonly #left: Batch
-  readonly #store: RowStore
+  readonly #store: Columns
   readonly #matches: Int32Array
 
   /** @param matches a row of the store for each row of `left` */
-  constructor(left: Batch, store: RowStore, matches: Int32Array, arena: Arena) {
+  constructor(left: Batch, store: Columns, matches: Int32Array, arena: Arena) {
     super(left.count, arena)
     this.#left = left
     this.#store = store

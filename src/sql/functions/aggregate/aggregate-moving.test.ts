@@ -17,12 +17,21 @@ const context = {
 const int8 = fc
   .bigInt({ min: -(2n ** 62n), max: 2n ** 62n })
   .map((n) => (Number.isSafeInteger(Number(n)) ? Number(n) : n))
+const numeric = fc
+  .oneof(
+    { weight: 8, arbitrary: fc.tuple(fc.bigInt(), fc.nat(4)).map(([digits, scale]) => `${digits}e-${scale}`) },
+    { weight: 8, arbitrary: fc.tuple(fc.nat(999), fc.nat(4)).map(([digits, scale]) => `${digits}e-${scale}`) },
+    fc.constantFrom('NaN', 'Infinity', '-Infinity'),
+  )
+  .map((text) => builtinType(1700).parse(text, -1, context))
 const cases: [name: string, type: number, value: fc.Arbitrary<Value>][] = [
   ['count', 2276, fc.integer()],
   ['sum', 23, fc.integer()],
   ['sum', 20, int8],
   ['avg', 23, fc.integer()],
   ['avg', 20, int8],
+  ['sum', 1700, numeric],
+  ['avg', 1700, numeric],
   ['bool_and', 16, fc.boolean()],
   ['bool_or', 16, fc.boolean()],
 ]
@@ -41,9 +50,10 @@ for (const [name, type, value] of cases) {
     fc.assert(
       fc.property(fc.array(value, { maxLength: 12 }), fc.nat(12), (values, leave) => {
         const gone = Math.min(leave, values.length)
-        let state = values.reduce((s, v) => code.step(s, v), code.init(site, context))
-        for (let i = 0; i < gone; i++) state = code.unstep!(state, values[i])
-        const out = code.finish(state, context)
+        const moving = code.moving ?? code
+        let state = values.reduce((s, v) => moving.step(s, v), moving.init(site, context))
+        for (let i = 0; i < gone; i++) state = moving.unstep!(state, values[i])
+        const out = moving.finish(state, context)
         assert.equal(out === null ? null : result.format(out, context), answer(values.slice(gone)))
       }),
       { numRuns: 200 },

@@ -8,7 +8,20 @@
 import { DbError } from '../../../base/index.ts'
 import { arrayOf, requireDimensions, SqlArray } from '../../types/container/array.ts'
 import { addIntervals, type Interval, negateInterval } from '../../types/datetime/interval.ts'
-import { add, divide, fromInteger, Numeric, numericOf } from '../../types/number/numeric.ts'
+import {
+  add,
+  divide,
+  fromInteger,
+  isFiniteNumeric,
+  Numeric,
+  numericInfinity,
+  numericMinusInfinity,
+  numericNaN,
+  numericOf,
+  numericZero,
+  round,
+  subtract,
+} from '../../types/number/numeric.ts'
 import { bpcharOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
@@ -156,15 +169,55 @@ const numericSum = {
   },
 }
 
-const sumNumeric: AggregateCode<Sum<Numeric>> = {
-  ...numericSum,
-  finish: (state) => (state.count === 0 ? null : state.sum),
+interface MovingSum extends Sum<Numeric> {
+  /** The values of each scale. The sum has the largest one, and leaves out NaN and the infinities. */
+  readonly scales: number[]
+  /** How many values are -Infinity, NaN and Infinity. */
+  readonly special: number[]
 }
 
-const averageNumeric: AggregateCode<Sum<Numeric>> = {
-  ...numericSum,
-  finish: (state) => (state.count === 0 ? null : divide(state.sum, fromInteger(state.count))),
+const specialNumerics = [numericMinusInfinity, numericNaN, numericInfinity]
+
+function specialOf({ coefficient }: Numeric): number {
+  return coefficient < 0 ? 0 : coefficient > 0 ? 2 : 1
 }
+
+function ofNumericSum(finish: (sum: Numeric, count: number) => Numeric): AggregateCode<Sum<Numeric>> {
+  const moving: AggregateCode<MovingSum> = {
+    strict: true,
+    init: () => ({ count: 0, sum: numericZero, scales: [0], special: [0, 0, 0] }),
+    step(state, value: Numeric) {
+      const { scales, special } = state
+      state.count++
+      if (!isFiniteNumeric(value)) special[specialOf(value)]++
+      else {
+        while (scales.length <= value.scale) scales.push(0)
+        scales[value.scale]++
+        state.sum = add(state.sum, value)
+      }
+      return state
+    },
+    unstep(state, value: Numeric) {
+      const { scales, special } = state
+      state.count--
+      if (!isFiniteNumeric(value)) special[specialOf(value)]--
+      else {
+        scales[value.scale]--
+        while (scales.length > 1 && scales[scales.length - 1] === 0) scales.pop()
+        state.sum = round(subtract(state.sum, value), scales.length - 1)
+      }
+      return state
+    },
+    finish({ count, sum, special }) {
+      for (let k = 0; k < special.length; k++) if (special[k] > 0) sum = add(sum, specialNumerics[k])
+      return count === 0 ? null : finish(sum, count)
+    },
+  }
+  return { ...numericSum, moving, finish: ({ count, sum }) => (count === 0 ? null : finish(sum, count)) }
+}
+
+const sumNumeric = ofNumericSum((sum) => sum)
+const averageNumeric = ofNumericSum((sum, count) => divide(sum, fromInteger(count)))
 
 function floatSum(single: boolean): AggregateCode<Sum<number>> {
   return {

@@ -20,7 +20,7 @@ export function distinctRows(builder: PlanBuilder, input: Operator, columns: rea
   if (!sortsGroups(builder) || columns.length === 0)
     return new HashDistinct(input, columns, typeOfRegister, builder.isOrderVisible)
   const keys = columns.map((c) => ({ ...c, descending: false, nullsFirst: false }))
-  return new Unique(new Sort(input, keys, typeOfRegister), columns)
+  return new Unique(new Sort(input, keys, typeOfRegister), columns, builder.isOrderVisible)
 }
 
 /** Whether rows in the order of ORDER BY have their duplicates next to each other. */

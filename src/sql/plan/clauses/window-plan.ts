@@ -6,7 +6,9 @@ import { exprKey, forEachChild } from '../../bind/scope.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { Ranking, rankingFunctions } from '../../execute/operators/ranking.ts'
-import { type WindowFunction, WindowOperator } from '../../execute/operators/window.ts'
+import { WindowOperator } from '../../execute/operators/window.ts'
+import type { WindowFunction } from '../../execute/operators/window-calls.ts'
+import { constantExpression, type Expression } from '../../execute/vector/term.ts'
 import { aggregateCodeOf, windowOf } from '../../functions/registry.ts'
 import type { Expr, FrameBound, SortItem, WindowCall } from '../../query.ts'
 import { equalityType, minMaxType } from '../expressions/collation.ts'
@@ -71,7 +73,7 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
   // An invalid offset is an error, even where no function looks at the frame.
   if (!kinds.includes(-1) && window.frame.start.offset === undefined && window.frame.end.offset === undefined) {
     const ranks = kinds.map((kind, i) => ({ kind, output: functions[i].output }))
-    return new Ranking(operator, partition, order, ranks)
+    return new Ranking(operator, partition, order, ranks, scope.builder.isOrderVisible)
   }
   return new WindowOperator(operator, {
     partition,
@@ -83,6 +85,7 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
     endInRange: inRange(window.frame.end),
     functions,
     offsetUses,
+    isOrderVisible: scope.builder.isOrderVisible,
     typeOfRegister: (r) => scope.builder.typeOfRegister(r),
   })
 }
@@ -100,13 +103,7 @@ function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]):
     : undefined
   if (window === undefined && aggregate === undefined)
     throw new DbError('feature_not_supported', `window function ${row.name} is not supported`)
-  const uses = new Set<number>()
-  const evaluate = (e: Expr, filter?: Eval): Eval => {
-    const c = computeBelow(scope, e, below, filter)
-    for (const u of c.uses) uses.add(u)
-    return c.eval
-  }
-  const filter = call.filter === undefined ? undefined : evaluate(call.filter)
+  const filter = call.filter === undefined ? undefined : computeBelow(scope, call.filter, below)
   return {
     window,
     aggregate,
@@ -116,9 +113,18 @@ function planFunction(scope: PlanScope, call: WindowCall, below: Computation[]):
       typmod: call.typmod,
       orderedType: minMaxType(scope, call),
     },
-    args: call.args.map((a) => evaluate(a, filter)),
+    args: call.args.map((a) => filtered(computeBelow(scope, a, below, filter?.eval), filter)),
     filter,
     output: scope.builder.allocate(typeOf(scope, call.type)),
-    uses,
   }
+}
+
+/** An argument is not computed for rows that fail the filter. */
+function filtered(arg: Expression, filter: Expression | undefined): Expression {
+  if (filter === undefined) return arg
+  const value: Eval = (x) => (filter.eval(x) === true ? arg.eval(x) : null)
+  const uses = new Set([...arg.uses, ...filter.uses])
+  if (arg.term === undefined || filter.term === undefined) return { eval: value, uses }
+  const branches = { tests: [filter.term], results: [arg.term], otherwise: constantExpression(null).term! }
+  return { eval: value, uses, term: { eval: value, shape: { kind: 'case', operand: undefined, ...branches } } }
 }

@@ -46,7 +46,9 @@ function estimatorOf(operator: Operator): Estimator {
   if (operator instanceof WindowOperator || operator instanceof Ranking)
     return (input) => ({ ...input, cost: input.cost + input.rows * rowCost })
   if (operator instanceof HashDistinct || operator instanceof Unique)
-    return groupedInto(() => [operator.columns.length === 0 ? 1 : Number.POSITIVE_INFINITY])
+    return groupedInto(() => [
+      (operator instanceof Unique ? operator.keys : operator.columns).length === 0 ? 1 : Number.POSITIVE_INFINITY,
+    ])
   if (operator instanceof Modify && operator.options.returning === undefined) return (input) => ({ ...input, rows: 0 })
   return (input) => input ?? { rows: 1, startup: 0, cost: rowCost }
 }

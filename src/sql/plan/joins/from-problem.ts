@@ -604,9 +604,15 @@ export function iterator(
   const checking = user === undefined ? checkingDomains(context, row, call.type, record, code) : undefined
   const rowsFor = user === undefined ? withRecordedCall(context, row, checking ?? code) : code
   const journal = new Journal()
-  const valuesOf = journal.part(allOf(args.map((a) => a.eval)))
+  const evals = args.map((a) => a.eval)
+  // Arguments without effects may be computed again after a suspension.
+  const valuesOf = args.every((a) => a.term !== undefined) ? undefined : journal.part(allOf(evals))
   const rowsOf = journal.part((x) => {
-    const values = valuesOf(x)
+    if (valuesOf === undefined && evals.length === 1) {
+      const value = evals[0](x)
+      return row.strict && value === null ? [] : rowsFor(value, x.types, x)
+    }
+    const values: Value[] = valuesOf?.(x) ?? evals.map((e) => e(x))
     return row.strict && values.includes(null) ? [] : rowsFor(...values, x.types, x)
   })
   const iterate = journal.whole(rowsOf)

@@ -47,6 +47,11 @@ test(`estimated keys never change a collation's order (SEED=${seed})`, () => {
       sortWords(locale, 'aAäæechsßz019 -\u0301เก漢😀', random.pick(['', 'c', '1']), 6, descending)
 })
 
+test(`few distinct values are compared only with each other (SEED=${seed})`, () => {
+  const comparisons = sortWords('en-u-ks-level1', 'aAáb', '', 4)
+  assert.ok(comparisons < 0.2, `${comparisons}`)
+})
+
 test(`a collated sort compares each row less than twice (SEED=${seed})`, () => {
   for (const [locale, letters, prefix] of [
     ['en', 'abcdeéfgABCDEFG 12', ''],

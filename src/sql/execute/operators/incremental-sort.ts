@@ -89,9 +89,11 @@ export class KeySort {
     const count = this.#count
     if (this.order.length === count) return END
     if (count <= knobs.maxPlainSortRows) {
-      const order: number[] = []
-      for (let row = 0; row < count; row++) order.push(row)
-      this.order = order.sort((a, b) => this.#compare(a, b, 0))
+      const order = new Array<number>(count)
+      for (let row = 0; row < count; row++) order[row] = row
+      if (count <= knobs.maxComparedTies) this.#insertRows(order, 0, count, 0)
+      else order.sort((a, b) => this.#compare(a, b, 0))
+      this.order = order
       return END
     }
     this.#slice = slice
@@ -152,7 +154,7 @@ export class KeySort {
       end = endOfTie(keys, start, to)
       const tie = column.tie(keys[start])
       if (end - start === 1 || (tie === 'equal' && isLast)) this.#handled++
-      else if (end - start <= knobs.maxComparedTies) this.#insertRows(start, end, tie === 'equal' ? k + 1 : k)
+      else if (end - start <= knobs.maxComparedTies) this.#insertRows(rows, start, end, tie === 'equal' ? k + 1 : k)
       else if (tie === 'continues' && depth < maxDepth) yield* this.#sort(start, end, k, depth + 1)
       else if (k < maxDepth && (tie === 'equal' || (yield* this.#areEqual(start, end, column))))
         yield* this.#sort(start, end, k + 1, 0)
@@ -171,8 +173,7 @@ export class KeySort {
     return true
   }
 
-  #insertRows(from: number, to: number, k: number): void {
-    const rows = this.#rows
+  #insertRows(rows: Int32Array | number[], from: number, to: number, k: number): void {
     for (let i = from + 1; i < to; i++) {
       const row = rows[i]
       let at = i

@@ -124,6 +124,11 @@ class BytesKey implements KeyColumn {
   }
 }
 
+/** Limit: distinct strings are sorted without yielding. */
+const maxRankedStrings = 1024
+/** Limit: longer strings take too long to hash and to compare for that. */
+const maxRankedLength = 256
+
 /** Any type, by its abbreviation and its comparison function. */
 class ValueKey implements KeyColumn {
   isEstimate = false
@@ -133,6 +138,7 @@ class ValueKey implements KeyColumn {
   readonly #column: ColumnStore
   /** Stored values are decoded once, and only if the sort looks at them. */
   #decoded: Value[] | undefined = undefined
+  #isRanked = false
   #abbreviate: ((value: Value) => number) | undefined = undefined
 
   constructor(column: ColumnStore, key: Direction) {
@@ -158,9 +164,31 @@ class ValueKey implements KeyColumn {
     const { type } = this
     const { count } = this.#column
     this.#abbreviate = abbreviatorOf(type)
-    if (this.#abbreviate !== undefined || type.category !== 'S' || count < knobs.minCollatedKeyRows) return
+    if (this.#abbreviate !== undefined || count < knobs.minCollatedKeyRows) return
+    const ranks = yield* this.#rankStrings(slice)
+    this.#isRanked = ranks !== undefined
+    if (ranks !== undefined) this.#abbreviate = (value) => ranks.get(value)!
+    if (ranks !== undefined || type.category !== 'S') return
     this.#abbreviate = yield* collatedAbbreviator(count, (row) => this.valueAt(row), type.compare.bind(type), slice)
     this.isEstimate = this.#abbreviate !== undefined
+  }
+  /** Returns each value's place in the order, if the values are strings of which few differ, such as the labels of an enum. */
+  *#rankStrings(slice: Slice): Generator<void, Map<string, number> | undefined, void> {
+    const { count } = this.#column
+    const most = Math.min(maxRankedStrings, count / 4)
+    const ranks = new Map<string, number>()
+    for (let row = 0; row < count; row++) {
+      const value = this.valueAt(row)
+      if (value === null) continue
+      if (typeof value !== 'string' || value.length > maxRankedLength || ranks.set(value, 0).size > most)
+        return undefined
+      if (row % knobs.sortKeysPerClockCheck === 0 && slice.spent) yield
+    }
+    const { type } = this
+    const sorted = [...ranks.keys()].sort((a, b) => type.compare(a, b))
+    for (let i = 1, rank = 0; i < sorted.length; i++)
+      ranks.set(sorted[i], type.compare(sorted[i - 1], sorted[i]) === 0 ? rank : ++rank)
+    return ranks
   }
   fill(keys: Float64Array, order: Int32Array, from: number, to: number, _depth: number): void {
     const abbreviate = this.#abbreviate
@@ -170,7 +198,7 @@ class ValueKey implements KeyColumn {
     }
   }
   tie(_key: number): Tie {
-    return 'unknown'
+    return this.#isRanked ? 'equal' : 'unknown'
   }
 }
 

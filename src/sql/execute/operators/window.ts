@@ -6,7 +6,7 @@
  *
  * Not here: the functions' states (window-calls.ts), frames' bounds (window-frame.ts), where rows are kept (row-store.ts).
  */
-import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { boolOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
@@ -59,7 +59,7 @@ export class WindowOperator extends SortedInput {
   #columns: readonly Expression[] = []
   /** Where each function's arguments begin among them. */
   #argsAt: number[] = []
-  #types: readonly (Type | undefined)[] = []
+  #types: readonly (Type | undefined)[] | undefined
   #rows: KeptRows | undefined
   /** The first row of each kept partition after the first. */
   #starts: number[] = []
@@ -99,11 +99,12 @@ export class WindowOperator extends SortedInput {
       return start
     })
     this.#columns = columns
+    this.#types = undefined
     super.require(needed, [...offsetUses, ...columns.flatMap(({ uses }) => [...uses])])
   }
   override open(x: Execution): void {
     this.#reset(x)
-    this.#types = this.#cellTypes(x)
+    this.#types ??= this.#cellTypes(x)
     super.open(x)
   }
   #cellTypes(x: Execution): readonly (Type | undefined)[] {
@@ -205,8 +206,8 @@ export class WindowOperator extends SortedInput {
     try {
       this.#compute(x, leaving)
     } catch (error) {
-      if (!(error instanceof DbError) || leaving.row === 0) throw error
-      this.#arena.failure = error
+      if (leaving.row === 0) throw error
+      this.#arena.defer(error)
     }
     const { batch, results, row: count } = leaving
     const vectors = results.map((values) => valueVector(count < batch.count ? values.slice(0, count) : values))

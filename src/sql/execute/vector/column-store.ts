@@ -3,7 +3,7 @@ import { ByteWriter, OutOfLine } from '../../../encoding/index.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { Arena } from './arena.ts'
 import { Batch, Selection } from './batch.ts'
-import { constantVector, takeIntegers, Vector } from './vector.ts'
+import { constantVector, newValues, takeIntegers, Vector } from './vector.ts'
 
 /** Estimate: fewer values are kept in a plain array, which is cheaper to allocate than a typed one. */
 const minTypedRows = 64
@@ -27,7 +27,7 @@ export class ColumnStore extends Vector {
       this.#add(few, arena)
     } else if (this.count === 0) {
       if (vector.count > minTypedRows) this.#adopt(vector, arena)
-      else this.values = [null]
+      else this.values = newValues(vector.count)
     }
     this.#add(vector, arena)
   }
@@ -72,7 +72,8 @@ export class ColumnStore extends Vector {
       this.numbers = new Float64Array(0)
       this.size += 24 * at
     }
-    const [from, to] = [vector.boxed(), this.values!]
+    const from = vector.boxed()
+    const to = this.values!
     let size = 16 * count
     for (let i = 0; i < count; i++) size += valueBytes((to[at + i] = from[i]))
     this.size += size

@@ -67,15 +67,15 @@ export const jsonSetMakers: Record<string, FunctionMaker> = {
   jsonb_each: () => {
     const pair = pairs(builtinType(3802))
     return (a: Jsonb) => {
-      const object = jsonbObject(a, 'jsonb_each')
-      return object.keys.map((key, i) => pair(key, object.values[i]))
+      const { keys, values } = jsonbObject(a, 'jsonb_each')
+      return keys.map((key, i) => pair(key, values[i]))
     }
   },
   jsonb_each_text: () => {
     const pair = pairs(builtinType(25))
     return (a: Jsonb) => {
-      const object = jsonbObject(a, 'jsonb_each_text')
-      return object.keys.map((key, i) => pair(key, jsonbText(object.values[i])))
+      const { keys, values } = jsonbObject(a, 'jsonb_each_text')
+      return keys.map((key, i) => pair(key, jsonbText(values[i])))
     }
   },
   json_array_elements: () => (a: string) => jsonArray(a, 'json_array_elements').items.map((item) => sourceOf(a, item)),

@@ -517,6 +517,28 @@ test('windows, DISTINCT ON, set operations and CTEs over batches agree with thos
   await db.query('reset work_mem')
 })
 
+test('set-returning calls over batches agree with those over rows', async () => {
+  const series = 'generate_series(1, id % 4 + 1500 * (id = 7)::int)'
+  for (const sql of [
+    `select id, t, g, place from t, ${series} with ordinality s (g, place) order by 1, 3`,
+    `select id, price, g from t left join lateral ${series} g on g <> id % 3 order by 1, 3`,
+    `select id, n, ${series} g, unnest(array[t, vc]) u from t order by 1, 3, 4`,
+    `select id, (select count(*) from t b, generate_series(b.id, a.id) where b.id < 9) from t a where id < 20 order by 1`,
+  ]) {
+    const expected = await answer(db, sql, rowTier)
+    assert.match(expected, /^\[\[/)
+    assert.equal(await answer(db, sql, 0), expected, sql)
+  }
+  await db.query('create table steps as select g, abs(500 - g) as step from generate_series(1, 900) g')
+  for (const sql of [
+    'select generate_series(1, 1, step) from steps',
+    'select s from steps, generate_series(1, 1, step) s',
+  ]) {
+    assert.match(await answer(db, `${sql} limit 499`, 0), /^\[\[/)
+    assert.match(await answer(db, `${sql} limit 500`, 0), /^invalid_parameter_value/)
+  }
+})
+
 test('a window raises the error of a row only if that row is asked for', async () => {
   const from = 'over (partition by g / 10 order by g) from generate_series(1, 900) g'
   for (const [call, error] of [

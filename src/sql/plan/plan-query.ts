@@ -11,16 +11,9 @@ import { conjuncts, exprKey, forEachChild, sameExpr, someChild } from '../bind/s
 import type { Rights } from '../catalog/privileges.ts'
 import { WithTransitions } from '../execute/constraints/transition-tables.ts'
 import type { Eval, Operator } from '../execute/execution.ts'
-import {
-  type Computation,
-  Limit,
-  LimitWithTies,
-  Project,
-  ProjectSet,
-  limitOf as rowsOf,
-  type SetComputation,
-} from '../execute/operators/basic.ts'
+import { type Computation, Limit, LimitWithTies, Project, limitOf as rowsOf } from '../execute/operators/basic.ts'
 import { Unique } from '../execute/operators/distinct.ts'
+import { ProjectSet, type SetComputation } from '../execute/operators/project-set.ts'
 import { Sort } from '../execute/operators/sort.ts'
 import { rowOrder, type SortKey } from '../execute/operators/sort-order.ts'
 import { BatchedScan } from '../execute/scan/batched-scan.ts'
@@ -334,7 +327,7 @@ export function planSets(scope: PlanScope, input: Operator, exprs: readonly Expr
     found.forEach((e, i) => {
       scope.substitute(e, sets[i].register)
     })
-    operator = new ProjectSet(operator, sets)
+    operator = new ProjectSet(operator, sets, scope.builder.isOrderVisible)
     operator.estimate = severalEach(Math.max(...found.map((e) => functionRows(scope, e))))
   }
   return operator

@@ -1,4 +1,4 @@
-/** The simple operators: one row, filter, projection, set-returning targets, limit, materialized rows, values, append. */
+/** The simple operators: one row, filter, projection, limit, materialized rows, values, append. */
 import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { Prefetcher } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -11,7 +11,6 @@ import { RowCursor } from '../vector/rows.ts'
 import type { Expression } from '../vector/term.ts'
 import { OneInput } from './one-input.ts'
 import { KeptRows } from './row-store.ts'
-import { SetCursor } from './set-cursor.ts'
 
 /** One empty row: a query without FROM. */
 export class OneRow extends Operator {
@@ -234,65 +233,6 @@ export class Project extends OneInput {
   }
   describe(): NodeDescription {
     return { name: 'Project' }
-  }
-}
-
-/** A set-returning target: its rows appear side by side with other sets', NULL-padded to the longest. */
-export interface SetComputation {
-  readonly iterate: (x: Execution) => Iterable<Value>
-  readonly register: number
-  readonly uses: ReadonlySet<number>
-}
-
-export class ProjectSet extends OneInput {
-  readonly sets: readonly SetComputation[]
-  readonly #cursor: SetCursor
-  /** The row is there; its sets may have to wait. */
-  #held = false
-
-  constructor(input: Operator, sets: readonly SetComputation[]) {
-    super(input)
-    this.sets = sets
-    this.#cursor = new SetCursor(sets.map((s) => s.iterate))
-  }
-  override produces(): readonly number[] {
-    return [...this.input.produces(), ...this.sets.map((s) => s.register)]
-  }
-  override require(needed: ReadonlySet<number>): void {
-    const all = new Set(needed)
-    for (const s of this.sets) for (const u of s.uses) all.add(u)
-    this.input.require(all)
-  }
-  override open(x: Execution): void {
-    this.#cursor.close()
-    this.#held = false
-    super.open(x)
-  }
-  next(x: Execution): Step {
-    for (const cursor = this.#cursor; ; ) {
-      if (cursor.position < 0) {
-        if (!this.#held) {
-          const step = this.input.next(x)
-          if (step !== ROW) return step
-          this.#held = true
-        }
-        cursor.start(x)
-        this.#held = false
-      }
-      if (x.tick()) return YIELD
-      if (cursor.next()) {
-        for (let i = 0; i < this.sets.length; i++) x.r[this.sets[i].register] = cursor.values[i]
-        return ROW
-      }
-      cursor.close()
-    }
-  }
-  override close(x: Execution): void {
-    this.#cursor.close()
-    super.close(x)
-  }
-  describe(): NodeDescription {
-    return { name: 'ProjectSet' }
   }
 }
 

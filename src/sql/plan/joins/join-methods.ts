@@ -5,6 +5,7 @@ import type { Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
 import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
+import { LateralLoop } from '../../execute/join/lateral-loop.ts'
 import { MergeJoin } from '../../execute/join/merge-join.ts'
 import { Lookahead } from '../../execute/lookahead.ts'
 import { type Computation, Materialize, Project } from '../../execute/operators/basic.ts'
@@ -157,7 +158,7 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
   const threshold = switchThreshold(lookup)
   const loop =
     threshold === undefined
-      ? new NestedLoop(type, outer, right, undefined, uses)
+      ? new LateralLoop(type, outer, right, uses, builder.isOrderVisible)
       : new AdaptiveLoop(type, outer, right, uses, {
           threshold,
           right: built(whole!),

@@ -4,6 +4,8 @@ import type { Slab } from './engine.ts'
 /** Row tuples of one layout, stored by column. None of them has an out-of-line value. */
 export interface ColumnBlock {
   readonly layout: number
+  /** No row's key and tuple together have more bytes. */
+  readonly longestEntry: number
   /** Returns the column at a position of the layout. */
   column(position: number): NumberColumn | StringColumn
   /** Rebuilds a row's tuple, byte for byte. The result is valid until the next call on any block. */

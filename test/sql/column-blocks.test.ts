@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test'
 import pg from 'pg'
 import { END, formats, maxTimestamp, setKnobs, WAIT } from '../../src/base/index.ts'
 import { storageSpan } from '../../src/sql/execute/tables.ts'
-import type { LsmEngine } from '../../src/storage/index.ts'
+import type { EntryBatch, LsmEngine } from '../../src/storage/index.ts'
 import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
 import { startOurs } from '../clients/server.ts'
 
@@ -28,20 +28,34 @@ async function start(t: TestContext, threads = 1) {
       .flat()
       .at(-1)!
       .rows.map((row) => row.join('|'))
-  /** Scans the table as the executor does, and returns how many of its rows come by column. */
-  async function byColumn(table: string): Promise<number> {
-    const [storage] = await sql(`select relfilenode from pg_class where relname = '${table}'`)
+  /** Scans a relation as the executor does. */
+  async function scan(name: string, visit: (batch: EntryBatch, i: number) => void): Promise<void> {
+    const [storage] = await sql(`select relfilenode from pg_class where relname = '${name}'`)
     const cursor = engine.cursor(storageSpan(Number(storage)), maxTimestamp)
-    let rows = 0
     for (let step = cursor.next(1024, true); step !== END; step = cursor.next(1024, true)) {
       if (step === WAIT) await cursor.ready()
-      const { count, slabs, slab } = cursor.batch
-      for (let i = 0; i < count; i++) if (slabs[slab[i]].columns !== undefined) rows++
+      for (let i = 0; i < cursor.batch.count; i++) visit(cursor.batch, i)
     }
     cursor.close()
+  }
+  /** Returns how many of the table's rows come by column. */
+  async function byColumn(table: string): Promise<number> {
+    let rows = 0
+    await scan(table, ({ slabs, slab }, i) => (rows += Number(slabs[slab[i]].columns !== undefined)))
     return rows
   }
-  return { sql, byColumn, engine, gate: store.versionGate }
+  /** Builds an index, and returns its entries without its storage id. */
+  async function entriesOf(definition: string): Promise<string[]> {
+    const entries: string[] = []
+    await sql(`create index built on ${definition}`)
+    await scan('built', ({ slabs, slab, keyStart, keyEnd, valueStart, valueEnd }, i) => {
+      const hex = (start: number, end: number) => Buffer.from(slabs[slab[i]].bytes.subarray(start, end)).toString('hex')
+      entries.push(`${hex(keyStart[i] + 4, keyEnd[i])} ${hex(valueStart[i], valueEnd[i])}`)
+    })
+    await sql('drop index built')
+    return entries
+  }
+  return { sql, entriesOf, byColumn, engine, gate: store.versionGate }
 }
 
 /** By type: ordinary values, and after them the extremes. */
@@ -52,6 +66,7 @@ const samples: Record<string, string[]> = {
   int8: [
     '1',
     '70000',
+    '-5000000000',
     '9007199254740991',
     '-9007199254740991',
     '9007199254740993',
@@ -82,17 +97,22 @@ const samples: Record<string, string[]> = {
 for (const threads of [1, 2])
   test(`every type's extreme values read the same from rows and from columns, with ${threads} threads`, async (t) => {
     setKnobs({ columnBlockRows: 20, minColumnarEntries: 2, maxColumnarRowBytes: 1e6 })
-    const { sql, byColumn } = await start(t, threads)
+    const { sql, entriesOf, byColumn } = await start(t, threads)
     await sql("create type mood as enum ('sad', 'glad')")
     const reads: string[] = []
+    const indexes: string[] = []
     for (const [i, [type, values]] of Object.entries(samples).entries()) {
       // Each block has the ordinary values, a NULL and one of the others.
       const value = `(array['${values.join("', '")}']::${type.replace('[]', '')}[])`
       const pick = 'case when g % 4 < 2 then g % 4 + 1 when g % 4 = 2 then g / 20 + 1 end'
       const cell = type.endsWith('[]') ? `${value.replace('int4', 'text')}[${pick}]::${type}` : `${value}[${pick}]`
       await sql(
-        `create table t${i} (id int primary key, v ${type}); insert into t${i} select g, ${cell} from generate_series(0, 159) g`,
+        `create table t${i} (id int primary key, v ${type}); insert into t${i} select g, ${cell} from generate_series(0, 179) g`,
       )
+      // The longest texts are too long for a key.
+      if (type === 'text') await sql(`create table short as select id, left(v, 9) v from t${i}`)
+      const indexed = type === 'text' ? 'short' : `t${i}`
+      indexes.push(`${indexed} (v desc, id)`, `${indexed} (id) include (v)`)
       reads.push(`select id, v, v is null from t${i} order by id`, `select v from t${i} where id > 30 order by id desc`)
       reads.push(
         `select v from t${i} where id in (2, 42, 62, 82, 102, 122) order by id`,
@@ -102,11 +122,12 @@ for (const threads of [1, 2])
     const readAll = async () => {
       const results = []
       for (const read of reads) results.push([read, await sql(read)])
+      for (const index of indexes) results.push([index, await entriesOf(index)])
       return results
     }
     const fromRows = await readAll()
     await sql('checkpoint')
-    for (const [i, type] of Object.keys(samples).entries()) assert.ok((await byColumn(`t${i}`)) >= 140, type)
+    for (const [i, type] of Object.keys(samples).entries()) assert.ok((await byColumn(`t${i}`)) >= 160, type)
     assert.deepEqual(await readAll(), fromRows)
   })
 

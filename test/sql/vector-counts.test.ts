@@ -37,6 +37,13 @@ test('beside changed rows, scans and index lookups rebuild no tuple', async (t) 
   assert.equal(rebuilt.callCount(), 0)
 })
 
+test('index builds and validations read columns', async (t) => {
+  const rebuilt = t.mock.method(StoredColumns.prototype, 'writeValue').mock
+  await db.script(`begin; create index on sale (day, region); create index on sale (price) include (note);
+    create index on sale (lower(note)); alter table sale add check (day >= 0); rollback`)
+  assert.ok(rebuilt.callCount() < 10, `${rebuilt.callCount()} tuples`)
+})
+
 test('a function of a dictionary column runs for its entries, and sums and keys decode nothing', async (t) => {
   const [texts, numerics] = [textOid, numericOid].map((oid) => t.mock.method(builtinType(oid), 'decode').mock)
   assert.equal(await value("select count(*) from sale where upper(region) like '%2'"), '5000')

@@ -27,8 +27,14 @@ export function* awaited<T>(x: Pick<Execution, 'blocker'>, promise: Promise<T>):
 }
 
 /** Advances the cursor to its next batch, of at most `limit` entries. Returns false at its end. */
-export function* nextBatch(x: Pick<Execution, 'blocker'>, cursor: EngineCursor, limit?: number): Writing<boolean> {
-  for (let step = cursor.next(limit); ; step = cursor.next(limit)) {
+export function* nextBatch(
+  x: Pick<Execution, 'blocker'>,
+  cursor: EngineCursor,
+  limit?: number,
+  acceptsColumns = false,
+): Writing<boolean> {
+  for (;;) {
+    const step = cursor.next(limit, acceptsColumns)
     if (step !== WAIT) return step === ROW
     x.blocker = cursor
     yield WAIT

@@ -5,7 +5,7 @@
  * Not here: bytes, routing (routing.ts), doing (leaseholder.ts).
  */
 import { DbError, type Timestamp } from '../../base/index.ts'
-import type { Span } from '../../storage/index.ts'
+import type { Slab, Span } from '../../storage/index.ts'
 import type { KeyCheck, Version } from '../read-set.ts'
 
 /** A session of a gateway, as lock owners are known to other nodes. */
@@ -50,12 +50,13 @@ export interface ScanItem {
   readonly program: Uint8Array | undefined
 }
 
-/** False for a value (a row tuple at an offset) that the asker has no use for; any row may be let through. */
-export type RowFilter = (bytes: Uint8Array, view: DataView, start: number) => boolean
-
 /** Made of a request's program where rows are. The asker tests for itself again what it gets. */
 export interface RowProgram {
-  readonly test: RowFilter
+  /**
+   * Returns false for a row that the asker has no use for. Any row may be let through.
+   * @param at the start of a tuple, or a row of the slab's column block
+   */
+  test(slab: Slab, at: number): boolean
   /** Absent: rows are answered as they are. */
   readonly gatherer: (() => RowGatherer) | undefined
 }

@@ -31,6 +31,7 @@ import { EntryWriter, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { Progress } from '../../execute/progress.ts'
 import { AssemblingCursor, anyOutOfLine } from '../../execute/scan/assembling-cursor.ts'
+import { RowDecoder } from '../../execute/scan/decoder.ts'
 import { type IndexAccess, rowSpan, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
@@ -278,12 +279,16 @@ export function* forEachRow(
   largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false),
 ): Generator<Step, void, void> {
   requireCapability(access.descriptor, 'rewrite', 'a command that reads all stored rows')
-  const numbers = access.descriptor.columns.map((c) => (c.dropped || only?.includes(c.number) === false ? 0 : c.number))
+  const { columns } = access.descriptor
+  const decoder = RowDecoder.byPosition(
+    access,
+    columns.flatMap((c) => (c.dropped || only?.includes(c.number) === false ? [] : c.number)),
+  )
   yield* forEachBatch(session, cursor, largeValues, function* ({ count, slabs, slab, keyStart, keyEnd, valueStart }) {
     for (let i = 0; i < count; i++) {
-      const { bytes, view } = slabs[slab[i]]
-      const values = numbers.map((n) => (n === 0 ? null : access.read(n, bytes, view, valueStart[i])))
-      const key = copyOf(bytes, keyStart[i], keyEnd[i])
+      const values: Value[] = columns.map(() => null)
+      decoder.read(values, slabs[slab[i]], valueStart[i])
+      const key = copyOf(slabs[slab[i]].bytes, keyStart[i], keyEnd[i])
       let wait: ReturnType<typeof each>
       for (let isDone = false; !isDone; ) {
         try {
@@ -311,7 +316,7 @@ function* forEachBatch(
   visit: (batch: EntryBatch) => Generator<Step, boolean, void>,
 ): Generator<Step, void, void> {
   try {
-    while (yield* nextBatch(session, cursor)) {
+    while (yield* nextBatch(session, cursor, undefined, true)) {
       if (!(cursor instanceof AssemblingCursor) && anyOutOfLine(cursor.batch))
         cursor = new AssemblingCursor(cursor, largeValues, session)
       else if (!(yield* visit(cursor.batch))) return

@@ -22,6 +22,7 @@ import type { EntrySink, TermSink, TermWriter } from '../../execute/modify/index
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import { StoredKeys, takesSlices } from '../../execute/modify/stored-keys.ts'
 import type { Progress } from '../../execute/progress.ts'
+import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import type { Value } from '../../types/type.ts'
@@ -36,6 +37,11 @@ interface Source {
   readonly index: CompiledIndex
 }
 
+const columnsOf = ({ access: { info } }: CompiledIndex): number[] => [
+  ...info.columns.map(({ column }) => column),
+  ...info.include,
+]
+
 export class SortedBuild implements EntrySink {
   /** Whether the entries are posting lists. Final after `write`. */
   hasLists = false
@@ -48,6 +54,7 @@ export class SortedBuild implements EntrySink {
   #sink: TermSink | undefined
   /** Null if the index's keys have to be computed from values. */
   #storedKeys: StoredKeys | null | undefined
+  #decoder: RowDecoder | undefined
   #hasUniqueKeys = false
   #isAdopted = false
 
@@ -104,11 +111,11 @@ export class SortedBuild implements EntrySink {
 
   #addTermsOf(batch: EntryBatch, from: number, to: number, { x, access, index }: Source): void {
     const { slabs, keyStart, keyEnd, valueStart } = batch
-    const { columns } = index.access.info
+    const decoder = (this.#decoder ??= RowDecoder.byPosition(access, columnsOf(index)))
     const values: Value[] = new Array(access.types.length).fill(null)
     for (let i = from; i < to; i++) {
       const slab = slabs[batch.slab[i]]
-      for (const { column } of columns) values[column - 1] = access.read(column, slab.bytes, slab.view, valueStart[i])
+      decoder.read(values, slab, valueStart[i])
       this.addTerms(x, values, slab, keyStart[i] + 4, keyEnd[i])
     }
   }
@@ -154,7 +161,8 @@ export class SortedBuild implements EntrySink {
     const { slabs, keyStart, keyEnd, valueStart } = batch
     const { info, codec } = index.access
     const { current, positions } = access
-    const columns = [...info.columns.map(({ column }) => column), ...info.include]
+    const columns = columnsOf(index)
+    const decoder = (this.#decoder ??= RowDecoder.byPosition(access, columns))
     const isPassedOn = (column: number): boolean =>
       takesSlices(access.types[column - 1]) &&
       info.columns.every((one, at) => one.column !== column || takesSlices(codec.columns[at].type))
@@ -164,17 +172,18 @@ export class SortedBuild implements EntrySink {
       const slab = slabs[batch.slab[i]]
       const { bytes, view } = slab
       const start = valueStart[i]
-      for (let at = 0; at < columns.length; at++) {
-        const column = columns[at]
-        const slice = slices[at]
-        if (slice === undefined || view.getUint16(start) !== current.id)
-          values[column - 1] = access.read(column, bytes, view, start)
-        else {
-          slice.bytes = bytes
-          slice.words = slab
-          values[column - 1] = current.locate(positions[column - 1], view, start, slice) ? slice : null
+      if (slab.columns !== undefined || view.getUint16(start) !== current.id) decoder.read(values, slab, start)
+      else
+        for (let at = 0; at < columns.length; at++) {
+          const column = columns[at]
+          const slice = slices[at]
+          if (slice === undefined) values[column - 1] = access.read(column, bytes, view, start)
+          else {
+            slice.bytes = bytes
+            slice.words = slab
+            values[column - 1] = current.locate(positions[column - 1], view, start, slice) ? slice : null
+          }
         }
-      }
       const unique = writer.writeEntryKey(x, index, values, bytes, keyStart[i], keyEnd[i])
       if (info.include.length === 0) this.add(writer.entryKey, slab, keyStart[i] + 4, keyEnd[i], unique)
       else {

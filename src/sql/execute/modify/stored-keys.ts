@@ -76,21 +76,20 @@ export class StoredKeys {
   }
 
   /** Whether the tuple has the current layout, and no out-of-line value. */
-  accepts({ view }: Slab, tuple: number): boolean {
-    return view.getUint16(tuple) === this.#layout.id
+  accepts({ view, columns }: Slab, tuple: number): boolean {
+    return (columns?.layout ?? view.getUint16(tuple)) === this.#layout.id
   }
 
   /** Writes the key of an accepted row's entry. Returns the length of the prefix that a unique constraint compares, or 0. */
   write(batch: EntryBatch, i: number, out: ByteWriter): number {
     const columns = this.#columns
     const entry = batch.slabs[batch.slab[i]]
-    const rebuilt = entry.columns?.tuple(batch.valueStart[i])
-    const row = rebuilt?.slab ?? entry
-    const tuple = rebuilt?.start ?? batch.valueStart[i]
+    const row = batch.valueStart[i]
     const suffix = batch.keyStart[i] + 4
     const keyEnd = batch.keyEnd[i]
+    const rowBytes = entry.columns === undefined ? batch.valueEnd[i] - row : entry.columns.longestEntry
     out.reset()
-    out.reserve(4 + columns.length * (2 + (rebuilt?.end ?? batch.valueEnd[i]) - tuple) + keyEnd - suffix)
+    out.reserve(4 + columns.length * (2 + rowBytes) + keyEnd - suffix)
     const key = out.slab
     key.view.setInt32(0, this.#storage)
     let at = 4
@@ -98,15 +97,22 @@ export class StoredKeys {
     for (let n = 0; n < columns.length; n++) {
       const column = columns[n]
       const { position } = column
-      const isNull = (row.view.getUint8(tuple + 2 + (position >> 3)) & (1 << (position & 7))) !== 0
+      const stored = entry.columns?.column(position)
+      const isNull =
+        stored === undefined
+          ? (entry.view.getUint8(row + 2 + (position >> 3)) & (1 << (position & 7))) !== 0
+          : stored.nulls !== undefined && stored.nulls[row] !== 0
       key.view.setUint8(at++, isNull ? column.nullMarker : present)
       hasNull ||= isNull
       if (isNull) continue
       const start = at
-      at =
-        column.width > 0
-          ? writeSigned(row.view, tuple + column.offset, column.width, key.view, at)
-          : this.#writeBytes(column, row, tuple, key, at)
+      if (stored === undefined) at = this.#writeFromTuple(column, entry, row, key, at)
+      else if (stored.isNumbers) at = writeNumber(stored.base + (stored.values?.[row] ?? 0), column.width, key.view, at)
+      else {
+        const string = stored.codes?.[row] ?? row
+        const { slab, offset, bounds } = stored
+        at = writeStored(column, slab, offset + bounds[string], offset + bounds[string + 1], key, at)
+      }
       if (column.descending) invert(key.view, start, at)
     }
     const compared = this.#isChecked && (!hasNull || this.#nullsAreEqual) ? at : 0
@@ -116,14 +122,34 @@ export class StoredKeys {
     return compared
   }
 
-  #writeBytes({ position, endsWithZero }: StoredColumn, row: Slab, tuple: number, key: Slab, at: number): number {
+  #writeFromTuple(column: StoredColumn, row: Slab, tuple: number, key: Slab, at: number): number {
+    if (column.width > 0) return writeSigned(row.view, tuple + column.offset, column.width, key.view, at)
     const bounds = this.#bounds
-    this.#layout.locate(position, row.view, tuple, bounds)
-    copyWords(row, bounds.start, bounds.end, key, at)
-    const end = at + bounds.end - bounds.start
-    if (endsWithZero) key.view.setUint8(end, 0)
-    return endsWithZero ? end + 1 : end
+    this.#layout.locate(column.position, row.view, tuple, bounds)
+    return writeStored(column, row, bounds.start, bounds.end, key, at)
   }
+}
+
+function writeStored(
+  { width, endsWithZero }: StoredColumn,
+  from: Slab,
+  start: number,
+  end: number,
+  key: Slab,
+  at: number,
+): number {
+  if (width > 0) return writeSigned(from.view, start, width, key.view, at)
+  copyWords(from, start, end, key, at)
+  const next = at + end - start
+  if (endsWithZero) key.view.setUint8(next, 0)
+  return endsWithZero ? next + 1 : next
+}
+
+function writeNumber(value: number, width: number, key: DataView, at: number): number {
+  if (width === 2) key.setInt16(at, value ^ 0x8000)
+  else key.setInt32(at, (width === 4 ? value : Math.floor(value / 2 ** 32)) ^ 0x8000_0000)
+  if (width === 8) key.setInt32(at + 4, value | 0)
+  return at + width
 }
 
 function writeSigned(row: DataView, from: number, width: number, key: DataView, at: number): number {

@@ -43,6 +43,15 @@ export class RowDecoder {
     )
   }
 
+  /** Decodes column n into element n - 1. */
+  static byPosition(access: TableAccess, columns: readonly number[]): RowDecoder {
+    return new RowDecoder(
+      access,
+      columns,
+      columns.map((n) => n - 1),
+    )
+  }
+
   /** @param at the start of a tuple, or a row of the slab's column block */
   read(r: Value[], { bytes, view, columns }: Slab, at: number): void {
     if (columns === undefined) return this.decode(r, bytes, view, at)

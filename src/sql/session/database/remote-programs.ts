@@ -4,7 +4,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { hasOutOfLine, OutOfLine } from '../../../encoding/index.ts'
+import { OutOfLine } from '../../../encoding/index.ts'
 import type { RowGatherer, RowProgram } from '../../../transaction/index.ts'
 import { ParameterTypes } from '../../bind/context.ts'
 import { relationEntry } from '../../bind/from.ts'
@@ -12,6 +12,7 @@ import { emptyQuery } from '../../bind/select.ts'
 import type { AggregateCall } from '../../execute/aggregate/calls.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
 import { keyPart } from '../../execute/operators/distinct.ts'
+import { isIncomplete } from '../../execute/scan/assembling-cursor.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { planCall } from '../../plan/clauses/aggregate-plan.ts'
@@ -86,11 +87,11 @@ function compileScan(scope: PlanScope, access: TableAccess, tests: Eval[], work:
   const plain = plainContext(scope.builder.context.types)
   return (x) => {
     let failed = false
-    const test: RowProgram['test'] = (bytes, view, start) => {
+    const test: RowProgram['test'] = (slab, start) => {
       try {
-        decoder.decode(x.r, bytes, view, start)
+        decoder.read(x.r, slab, start)
         // The gateway fetches out-of-line values, and tests the row itself.
-        failed = hasOutOfLine(bytes, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
+        failed = isIncomplete(slab, start) && decoder.registers.some((r) => x.r[r] instanceof OutOfLine)
         if (failed) return true
         for (let i = 0; i < tests.length; i++) if (tests[i](x) !== true) return false
       } catch (error) {

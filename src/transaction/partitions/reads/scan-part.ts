@@ -32,7 +32,7 @@ export async function collect(
   let last: Uint8Array | undefined
   let more = false
   while (!more) {
-    const step = cursor.next(Math.min(1024, program === undefined ? limit - count : 1024))
+    const step = program === undefined ? cursor.next(Math.min(1024, limit - count)) : cursor.next(1024, true)
     if (step === WAIT) {
       await cursor.ready()
       continue
@@ -42,19 +42,23 @@ export async function collect(
     if (program === undefined) out.reserve(Math.min(maxBytes, b.count * (b.valueEnd[0] - b.keyStart[0] + 16)))
     let i = 0
     for (; i < b.count && count < limit && out.length < maxBytes; i++) {
-      const { bytes: from, view } = b.slabs[b.slab[i]]
-      seen += b.valueEnd[i] - b.keyStart[i]
-      if (program !== undefined && !program.test(from, view, b.valueStart[i])) continue
+      const slab = b.slabs[b.slab[i]]
+      // The rows of a column block are short, so the limit on rows bounds them.
+      if (slab.columns === undefined) seen += b.valueEnd[i] - b.keyStart[i]
+      if (program !== undefined && !program.test(slab, b.valueStart[i])) continue
       if (gatherer?.add() === true) {
         if (gatherer.size < knobs.scanGroups) continue
         i++
         break
       }
+      const rebuilt = slab.columns?.tuple(b.valueStart[i])
+      const start = rebuilt?.start ?? b.valueStart[i]
+      const end = rebuilt?.end ?? b.valueEnd[i]
       out.i64(b.timestamps[i])
       out.varint(b.keyEnd[i] - b.keyStart[i])
-      out.varint(b.valueEnd[i] - b.valueStart[i])
-      out.range(from, b.keyStart[i], b.keyEnd[i])
-      out.range(from, b.valueStart[i], b.valueEnd[i])
+      out.varint(end - start)
+      out.range(slab.bytes, b.keyStart[i], b.keyEnd[i])
+      out.range((rebuilt?.slab ?? slab).bytes, start, end)
       count++
     }
     examined += i

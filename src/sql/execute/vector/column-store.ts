@@ -96,7 +96,19 @@ export class ColumnStore extends Vector {
         continue
       }
       if (bytes === undefined) own.type.store(vector.valueAt(i), text)
-      else text.range(bytes.slabs[from].bytes, bytes.starts[from], bytes.ends[from])
+      else {
+        // Values that lie side by side, as in a column block, are copied together.
+        const source = bytes.slabs[from]
+        const start = bytes.starts[from]
+        let end = bytes.ends[from]
+        while (entries === undefined && i + 1 < count && nulls[i + 1] === 0) {
+          if (bytes.slabs[i + 1] !== source || bytes.starts[i + 1] !== end) break
+          ends[at] = starts[at + 1] = text.length + end - start
+          end = bytes.ends[++i]
+          at++
+        }
+        text.words(source, start, end)
+      }
       ends[at] = text.length
     }
     if (text.slab !== slab) own.slabs.fill(text.slab)

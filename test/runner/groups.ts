@@ -14,6 +14,7 @@ const extended = [
   'test/sql/effort/effort.test.ts',
   'test/sql/functions/functions.test.ts',
   'test/sql/differential/differential.test.ts',
+  'test/sql/differential/extremes.test.ts',
   'test/sim/swarm.test.ts',
   'test/sim/live/generated.test.ts',
   'test/sim/operations/everything.test.ts',

@@ -9,6 +9,7 @@ import { storageSpan } from '../../src/sql/execute/tables.ts'
 import type { EntryBatch, LsmEngine } from '../../src/storage/index.ts'
 import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
 import { startOurs } from '../clients/server.ts'
+import { samples } from './differential/extremes.ts'
 
 async function start(t: TestContext, threads = 1) {
   const directory = await mkdtempDisposable(`${tmpdir()}/lattice-columns-`)
@@ -56,42 +57,6 @@ async function start(t: TestContext, threads = 1) {
     return entries
   }
   return { sql, entriesOf, byColumn, engine, gate: store.versionGate }
-}
-
-/** By type: ordinary values, and after them the extremes. */
-const samples: Record<string, string[]> = {
-  bool: ['t', 'f'],
-  int2: ['1', '2', '-32768', '32767'],
-  int4: ['1', '300', '-2147483648', '2147483647'],
-  int8: [
-    '1',
-    '70000',
-    '-5000000000',
-    '9007199254740991',
-    '-9007199254740991',
-    '9007199254740993',
-    '-9223372036854775808',
-    '9223372036854775807',
-  ],
-  oid: ['1', '2', '0', '4294967295'],
-  float4: ['0.1', '2.5', '3.4028235e38', '1e-45', '-0', 'NaN', '-Infinity'],
-  float8: ['0.1', '2.5', '1.7976931348623157e308', '5e-324', '-0', 'NaN', 'Infinity'],
-  'numeric(30, 2)': ['1.25', '0', '-9999999999.99', '10000', '99999999999999.99', '1e27', 'NaN'],
-  numeric: ['1', '20000', '1.0', '1e-30', '1e100', 'Infinity'],
-  money: ['1.25', '0', '-92233720368547758.08'],
-  date: ['2025-01-01', '2025-03-01', '4713-01-01 BC', '5874897-12-31', 'infinity', '-infinity'],
-  timestamp: ['2025-01-01', '2025-01-01 00:00:00.000001', '4713-01-01 BC', '294276-12-31', 'infinity', '-infinity'],
-  timestamptz: ['2025-01-01Z', '1999-01-01Z', 'infinity'],
-  time: ['00:00', '12:00', '24:00'],
-  interval: ['1 day', '1 sec', '-178000000 years'],
-  text: ['a', 'Köln', '', 'x'.repeat(3000), 'y'.repeat(9000)],
-  'char(3)': ['a', 'abc', ''],
-  bytea: ['\\x00', '\\xff00', ''],
-  uuid: ['00000000-0000-0000-0000-000000000000', 'ffffffff-ffff-ffff-ffff-ffffffffffff'],
-  jsonb: ['{"a": 1}', '[]', 'null'],
-  'int4[]': ['{1,2}', '{}', '{{NULL}}'],
-  inet: ['10.0.0.1', '::/0'],
-  mood: ['sad', 'glad'],
 }
 
 for (const threads of [1, 2])

@@ -3,6 +3,7 @@ import { PGlite } from '@electric-sql/pglite'
 import { DbError, END, WAIT } from '../../../src/base/index.ts'
 import { nodeIo } from '../../../src/io/node/index.ts'
 import { openDatabase } from '../../../src/node/index.ts'
+import type { Database } from '../../../src/sql/index.ts'
 
 export interface Answer {
   readonly types: readonly number[]
@@ -19,9 +20,12 @@ export interface Side {
 export const session = ["set timezone = 'America/New_York'", "set bytea_output = 'hex'"]
 
 /** @param settings more statements to begin the session with */
-export async function lattice(settings: readonly string[] = []): Promise<Side> {
+export async function lattice(
+  settings: readonly string[] = [],
+  directory?: string,
+): Promise<Side & { readonly database: Database }> {
   const io = nodeIo({ logLevel: 'warn' })
-  const opened = await openDatabase({ io, directory: undefined })
+  const opened = await openDatabase({ io, directory })
   const s = opened.database.connect({ user: 'lattice', database: 'lattice', parameters: new Map(), client: '' })
   s.events = { notice: () => {}, parameter: () => {}, notification: () => {}, terminate: () => {} }
   const ask = async (sql: string): Promise<Answer> => {
@@ -57,6 +61,7 @@ export async function lattice(settings: readonly string[] = []): Promise<Side> {
   for (const sql of [...session, ...settings]) await ask(sql)
   return {
     ask,
+    database: opened.database,
     close: async () => {
       s.close()
       await opened.close()

@@ -593,3 +593,12 @@ test('EXPLAIN VERBOSE says which scans read vectors', async () => {
     assert.ok(!(await isVectorized(sql, 1_000_000)), sql)
   }
 })
+
+test('a LIMIT ends an endless recursion whose filter passes only its first rows', async () => {
+  const endless = 'with recursive r(n) as (select 1 union all select n + 1 from r)'
+  for (const sql of [
+    'select row_number() over () from r where n < 5 limit 3',
+    'select n from r where n < 5 and n in (select id from t union select generate_series(1, 9)) limit 3',
+  ])
+    assert.equal(await answer(db, `${endless} ${sql}`, 0), '[["1"],["2"],["3"]]', sql)
+})

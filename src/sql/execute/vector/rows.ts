@@ -31,6 +31,8 @@ export class BatchReader implements BatchSource {
   #registers: readonly number[] | undefined = undefined
   /** The rows so far, by column. */
   #columns: Value[][] = []
+  /** The input's registers, if it had yielded when the batch was returned. */
+  #interrupted: Value[] | undefined = undefined
   #count = 0
   #bytes = 0
   #limit = 0
@@ -59,7 +61,7 @@ export class BatchReader implements BatchSource {
 
   #reset(): void {
     this.#arena.release()
-    this.batch = undefined
+    this.batch = this.#interrupted = undefined
     if (this.#columns.length > 0) this.#columns = []
     this.#count = this.#bytes = this.#limit = 0
     this.#ended = false
@@ -79,7 +81,9 @@ export class BatchReader implements BatchSource {
     if (this.#count === 0) this.#start(x)
     try {
       const step = this.#collect(x)
-      if (step !== ROW && step !== END) return step
+      // The next row may never come, as from an endless recursion under a LIMIT.
+      if (step === YIELD && this.#count > 0) this.#interrupted = this.#registers!.map((register) => x.r[register])
+      else if (step !== ROW && step !== END) return step
       this.#ended = step === END
     } catch (error) {
       if (this.#count === 0) throw error
@@ -104,8 +108,9 @@ export class BatchReader implements BatchSource {
     if (this.batch === undefined || this.#input.hasBatches) return
     const last = this.batch.count - 1
     const registers = this.#registers!
-    for (let k = 0; k < registers.length; k++) x.r[registers[k]] = this.#columns[k][last]
-    this.batch = undefined
+    const interrupted = this.#interrupted
+    for (let k = 0; k < registers.length; k++) x.r[registers[k]] = interrupted ? interrupted[k] : this.#columns[k][last]
+    this.batch = this.#interrupted = undefined
     this.#arena.advance()
   }
 

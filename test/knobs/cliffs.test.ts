@@ -91,7 +91,8 @@ for (const [isOn, mebibytes] of [
     const { disk, run } = await loaded()
     let logged = 0
     disk.onOperation = ({ kind, path, length }) => {
-      if (kind === 'write' && !path.endsWith('.table')) logged += length
+      // The next segment is filled with zeros in writes of exactly 1 MiB.
+      if (kind === 'write' && !path.endsWith('.table') && length !== 2 ** 20) logged += length
       return undefined
     }
     await run('create index on item (code)')

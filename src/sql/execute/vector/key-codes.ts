@@ -86,8 +86,13 @@ export class KeyCodes {
     out.reset()
     if (isUuid(type)) type.encode(key, out)
     else if (typeof key === 'string') out.utf8(key)
-    else {
-      // No UTF-8 has this byte.
+    else if (typeof key === 'bigint' ? BigInt.asIntN(64, key) === key : Number.isSafeInteger(key)) {
+      // No UTF-8 has this byte, or the next.
+      out.u8(0xfe)
+      out.reserve(8)
+      out.slab.view.setBigInt64(out.length, BigInt(key))
+      out.length += 8
+    } else {
       out.u8(0xff)
       out.utf8(String(key))
     }

@@ -98,8 +98,9 @@ export function planFrom(
   // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
   const costOfFirst = ({ startup, cost }: Path, read: number): number =>
     startup + (cost - startup) * Math.min(1, Math.max(0.01, read / rows))
+  // A join often has far more rows than expected, as when both tables are filtered by one tenant, and then stops early.
   // A live query that stops early also depends on fewer rows.
-  const bias = builder.context.reads !== undefined && query.limit !== undefined ? 2 : 1
+  const bias = query.limit !== undefined && (problem.items.length > 1 || builder.context.reads !== undefined) ? 2 : 1
   const inOrder = (by: readonly SortItem[], read: number): Path | undefined => {
     const path = problemPath(problem, [], new Set(), { scope, keys: by })
     return path.ordered && costOfFirst(path, read) <= builder.penalty('sort') + bias * any.cost + sortCost(sorted)

@@ -8,8 +8,17 @@ export interface ColumnBlock {
   readonly longestEntry: number
   /** Returns the column at a position of the layout. */
   column(position: number): NumberColumn | StringColumn
+  /** Returns one value with fewer cache misses than its column takes, or null for NULL. The result is valid until the next call on any block. */
+  cell(position: number, row: number): Cell | null
   /** Rebuilds a row's tuple, byte for byte. The result is valid until the next call on any block. */
   tuple(row: number): Tuple
+}
+
+/** A number and a scale as in a `NumberColumn`, or else bytes as in a `StringColumn`. */
+export interface Cell extends Tuple {
+  readonly isNumber: boolean
+  readonly number: number
+  readonly scale: number
 }
 
 export interface Tuple {

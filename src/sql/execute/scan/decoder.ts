@@ -6,7 +6,7 @@
 import { TextCache } from '../../../base/index.ts'
 import type { RowLayout } from '../../../encoding/index.ts'
 import { readFixed, readInt64 } from '../../../encoding/index.ts'
-import type { NumberColumn, Slab, StringColumn } from '../../../storage/index.ts'
+import type { Cell, Slab } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
@@ -60,7 +60,7 @@ export class RowDecoder {
     for (let i = 0; i < registers.length; i++) {
       const n = this.columns[i] - 1
       r[registers[i]] =
-        positions[n] < 0 ? access.missing[n] : valueInColumn(columns.column(positions[n]), at, access.types[n])
+        positions[n] < 0 ? access.missing[n] : valueInCell(columns.cell(positions[n], at), access.types[n])
     }
   }
 
@@ -74,24 +74,18 @@ export class RowDecoder {
   }
 }
 
-export function valueInColumn(column: NumberColumn | StringColumn, row: number, type: Type): Value {
+export function valueInCell(cell: Cell | null, type: Type): Value {
+  if (cell === null) return null
   const kind = type.storage
-  if (column.nulls !== undefined && column.nulls[row] !== 0) return null
-  if (column.isNumbers) {
-    const { values, base, scale } = column
-    // Adding 0 would lose a negative zero.
-    const number = values === undefined ? base : base === 0 ? values[row] : base + values[row]
+  if (cell.isNumber) {
+    const { number, scale } = cell
     if (kind === 'bytes') return new Numeric(number, scale)
     if (kind === 'bool') return number !== 0
     const value = scale === 0 ? number : number / 10 ** scale
     return kind === 'f32' ? Math.fround(value) : value
   }
-  const { codes, offset, bounds, slab } = column
-  const string = codes === undefined ? row : codes[row]
-  const start = offset + bounds[string]
-  return kind === 'bytes'
-    ? type.decode(slab.bytes, start, offset + bounds[string + 1])
-    : readFixed(kind, slab.view, start)
+  const { slab, start, end } = cell
+  return kind === 'bytes' ? type.decode(slab.bytes, start, end) : readFixed(kind, slab.view, start)
 }
 
 const made = new TextCache<(codecs: readonly unknown[], int64: typeof readInt64) => Decode>(2000, 1_000_000)

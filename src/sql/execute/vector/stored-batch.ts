@@ -12,7 +12,7 @@ import { Numeric } from '../../types/number/numeric.ts'
 import { numericTypmod } from '../../types/number/numeric-type.ts'
 import { numericOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
-import { valueInColumn } from '../scan/decoder.ts'
+import { valueInCell } from '../scan/decoder.ts'
 import type { TableAccess } from '../tables.ts'
 import type { Arena } from './arena.ts'
 import { Batch } from './batch.ts'
@@ -241,12 +241,11 @@ export class StoredBatch extends Batch {
     for (let s = 0, from = 0; s < this.#slabs.length; from = this.#ends[s++]) {
       const { bytes, view, columns } = this.#slabs[s]
       const position = columns === undefined ? -1 : access.positionsOf[access.layout(columns.layout).id][column - 1]
-      const stored = position < 0 ? undefined : columns!.column(position)
       for (let i = from; i < this.#ends[s]; i++) {
         const row = places[i]
         if (columns === undefined) out[i] = access.read(column, bytes, view, row)
-        else if (stored === undefined) out[i] = access.missing[column - 1]
-        else out[i] = valueInColumn(stored, row, type)
+        else if (position < 0) out[i] = access.missing[column - 1]
+        else out[i] = valueInCell(columns.cell(position, row), type)
       }
     }
     return valueVector(out)

@@ -1,5 +1,5 @@
 /** The columns of an expanded column block: typed views for scans, and tuples that are rebuilt by position. */
-import type { ColumnBlock, NumberColumn, StringColumn, Tuple } from '../../column-block.ts'
+import type { Cell, ColumnBlock, NumberColumn, StringColumn, Tuple } from '../../column-block.ts'
 import type { Slab, StoredKind, TableShape } from '../../engine.ts'
 import type { Run } from '../run.ts'
 import {
@@ -20,11 +20,21 @@ import { copyString, type TupleWriter, tupleWriter, writeString } from './tuple-
 const zeroCodes = new Uint8Array(maxBlockRows)
 const unpacked = new Float64Array(maxBlockRows + 1)
 const scratch = new TupleBuffer()
+const cell = { isNumber: false, number: 0.5, scale: 0, slab: scratch.slab, start: 0, end: 0 }
 const result = { slab: scratch.slab, start: 0, end: 0 }
+
+function element(view: DataView, array: number, width: number, i: number): number {
+  return width === 1
+    ? view.getUint8(array + i)
+    : width === 2
+      ? view.getUint16(array + 2 * i, true)
+      : view.getUint32(array + 4 * i, true)
+}
 
 export class StoredColumns implements ColumnBlock {
   #view: DataView
   readonly #columnCount: number
+  readonly #isPacked: boolean
   readonly #stamps: NumberColumn | undefined
   /** Set by the first tuple that is rebuilt, which also unpacks all columns. */
   #writer: TupleWriter | undefined = undefined
@@ -49,6 +59,7 @@ export class StoredColumns implements ColumnBlock {
     this.#heap = heap
     this.#view = view
     this.#columnCount = view.getUint16(header.columns, true)
+    this.#isPacked = view.getUint32(header.unpackedBytes) !== 0
     this.layout = view.getUint16(header.layout, true)
     this.longestEntry = view.getUint32(header.longestEntry, true)
     this.#slab = { bytes, view, columns: undefined }
@@ -81,11 +92,7 @@ export class StoredColumns implements ColumnBlock {
   get shape(): TableShape {
     const kinds = this.#kinds()
     const layouts = Array.from({ length: this.layout + 1 }, (_, id) => (id === this.layout ? kinds : undefined))
-    return { layouts, isTimeSeries: this.#isPacked() }
-  }
-
-  #isPacked(): boolean {
-    return this.#view.getUint32(header.unpackedBytes) !== 0
+    return { layouts, isTimeSeries: this.#isPacked }
   }
 
   #kinds(): StoredKind[] {
@@ -109,6 +116,36 @@ export class StoredColumns implements ColumnBlock {
   column(position: number): NumberColumn | StringColumn {
     this.#columns ??= new Array(this.#columnCount).fill(undefined)
     return (this.#columns[position] ??= this.open(descriptors.columns + position * descriptorBytes))
+  }
+
+  cell(position: number, row: number): Cell | null {
+    // Opening a column unpacks it, or fetches its strings.
+    if (this.#heap !== undefined || this.#isPacked) this.column(position)
+    const view = this.#view
+    const descriptor = descriptors.columns + position * descriptorBytes
+    const nullsAt = view.getInt32(descriptor + field.nullsAt, true)
+    if (nullsAt !== 0 && view.getUint8(nullsAt + row) !== 0) return null
+    const width = view.getUint8(descriptor + field.width)
+    const encoding = view.getUint8(descriptor + field.encoding)
+    const valuesAt = view.getInt32(descriptor + field.valuesAt, true)
+    cell.isNumber = encoding === columnEncodings.numbers
+    if (cell.isNumber) {
+      cell.scale = view.getUint8(descriptor + field.scale)
+      if (width === 8) cell.number = view.getFloat64(valuesAt + 8 * row, true)
+      else {
+        const min = view.getFloat64(descriptor + field.min, true)
+        cell.number = valuesAt === 0 ? min : min + element(view, valuesAt, width, row)
+      }
+      return cell
+    }
+    const string = encoding === columnEncodings.strings ? row : valuesAt === 0 ? 0 : element(view, valuesAt, width, row)
+    const boundsAt = view.getInt32(descriptor + field.boundsAt, true)
+    const boundsWidth = view.getUint8(descriptor + field.boundsWidth)
+    const offset = view.getInt32(descriptor + field.stringsAt, true)
+    cell.slab = this.#slab
+    cell.start = offset + element(view, boundsAt, boundsWidth, string)
+    cell.end = offset + element(view, boundsAt, boundsWidth, string + 1)
+    return cell
   }
 
   tuple(row: number): Tuple {
@@ -150,7 +187,7 @@ export class StoredColumns implements ColumnBlock {
 
   /** Returns the views of the column with this descriptor. */
   open(descriptor: number): NumberColumn | StringColumn {
-    if (this.#isPacked()) this.#unpack(descriptor)
+    if (this.#isPacked) this.#unpack(descriptor)
     if (this.#heap !== undefined && this.#isInHeap(descriptor)) this.#addHeap()
     const view = this.#view
     const { count } = this.#run
@@ -209,7 +246,7 @@ export class StoredColumns implements ColumnBlock {
 
   #prepareWriter(): TupleWriter {
     if (this.#heap !== undefined) this.#addHeap()
-    for (let position = 0; this.#isPacked() && position < this.#columnCount; position++)
+    for (let position = 0; this.#isPacked && position < this.#columnCount; position++)
       if (this.#columns?.[position] === undefined) this.#unpack(descriptors.columns + position * descriptorBytes)
     return (this.#writer = tupleWriter(this.#kinds()))
   }

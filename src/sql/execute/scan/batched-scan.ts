@@ -1,7 +1,7 @@
 /** A scan that gets its rows from a cursor, many at a time. A long one tests them, and passes them on, as vectors. */
 import { knobs, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
-import type { EntryBatch } from '../../../storage/index.ts'
+import type { EntryBatch, Slab } from '../../../storage/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { Arena, ascending } from '../vector/arena.ts'
@@ -11,6 +11,8 @@ import { RowCursor } from '../vector/rows.ts'
 import { entryPosition, StoredBatch, type StoredRows } from '../vector/stored-batch.ts'
 import type { RowDecoder } from './decoder.ts'
 import { TableScan } from './scan.ts'
+
+const hasColumns = ({ columns }: Slab): boolean => columns !== undefined
 
 export abstract class BatchedScan extends TableScan {
   /** Records the read of a live query. */
@@ -182,8 +184,9 @@ export abstract class BatchedScan extends TableScan {
       const step = this.fill(x, true)
       if (step !== ROW) return step
       const { batch } = this.options
+      // Without a filter, tuples are decoded faster row by row.
       if (batch !== undefined && this.count >= knobs.minVectorEntries)
-        this.selects = !(batch.isEmpty && this.hasRowColumns)
+        this.selects ||= !batch.isEmpty || (!this.hasRowColumns && this.entries.slabs.some(hasColumns))
       this.#rest = this.count
       this.count = 0
     } else if (x.spent) return YIELD

@@ -59,3 +59,15 @@ test('blocks outside a range give none of their other columns', async (t) => {
     new Set(columns.calls.filter((call) => call.arguments[0] === position).map((call) => call.this))
   assert.ok(blocks(1).size > 10 && blocks(3).size <= 2, `${blocks(3).size} of ${blocks(1).size} blocks`)
 })
+
+test("a page of a tenant's join reads only its own rows, though the join is expected to be tiny", async () => {
+  await db.script(`create table customer (id int primary key, tenant int, name text);
+    create table invoice (id int primary key, tenant int, customer int, updated int);
+    insert into customer select n, n % 200, 'Customer ' || n from generate_series(0, 9999) n;
+    insert into invoice select n, n % 200, n % 10000, n from generate_series(0, 79999) n;
+    create index on invoice (tenant, updated); analyze customer, invoice`)
+  const { rows: lines } =
+    await db.query(`explain (analyze) select i.id, c.name from invoice i join customer c on c.id = i.customer
+    where i.tenant = 7 and c.tenant = 7 order by updated desc limit 20`)
+  assert.match(lines.map(Object.values).join('\n'), /on invoice i .* rows=20 loops=1\)/)
+})

@@ -52,7 +52,7 @@ const defaultSuites: Suites = {
 }
 
 const optionalSuites: Suites = {
-  'breadth-million': [5200, 'Everyday SQL on 1,000,000 rows', async () => (await applications()).breadthAt(1_000_000)],
+  'breadth-million': [3500, 'Everyday SQL on 1,000,000 rows', async () => (await applications()).breadthAt(1_000_000)],
   'tpch-1': [600, 'TPC-H at scale 1', async () => (await tpch()).tpchAt(1, ['standalone'])],
   'tpch-cluster': [180, 'TPC-H at scale 0.1 on three nodes', async () => (await tpch()).tpchAt(0.1, ['three-nodes'])],
   'ycsb-long': [1000, 'YCSB on 100,000 rows, also on three nodes', async () => (await oltp()).ycsbAt(100_000, 5, 2)],

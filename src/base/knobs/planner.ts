@@ -30,7 +30,7 @@ export const plannerKnobs = {
   partitionPruning: fastPath(),
   /** Wide columns are fetched after a sort and its limit, and decoded after a scan's filter. */
   lateColumns: fastPath(),
-  /** LIMIT reaches the scans below window functions and UNION ALL. */
+  /** A row goal reaches the scans below window functions, subqueries and UNION ALL. */
   limitPushdown: fastPath(),
   /** min and max read one end of an index. */
   minMaxByIndex: fastPath(),
@@ -40,7 +40,7 @@ export const plannerKnobs = {
   impliedEqualities: fastPath(),
   /** Common conditions and single-table filters are extracted from OR. */
   orRewrites: fastPath(),
-  /** Comparisons are also tested below the UNION or GROUP BY of a subquery. */
+  /** Filters are also tested below the UNION or GROUP BY of a subquery. */
   subqueryPushdown: fastPath(),
   /** EXISTS and IN become semi-joins and anti-joins. */
   semiJoins: fastPath(),
@@ -120,6 +120,8 @@ export const plannerKnobs = {
   largeFromItemRows: threshold(1000, 1),
   /** An outer join is planned in full for so many sets of conditions. */
   maxOuterJoinPlans: threshold(32, 1),
+  /** Subqueries of one plan that are costed again with a join condition or an order inside them. */
+  maxSubqueryVariants: threshold(200, 1),
   /** Larger joins are ordered greedily. */
   maxExhaustiveJoinItems: threshold(9, 1, 3),
   /** Candidates that a greedy join search costs, over all its steps. */

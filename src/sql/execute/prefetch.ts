@@ -87,7 +87,7 @@ export class Concatenation {
 }
 
 /** A part that needs more than a few time slices gains little from prefetching, and would be computed twice. */
-function* firstReads(x: Execution, part: Operator): DryRun {
+export function* firstReads(x: Execution, part: Operator): DryRun {
   let slices = 0
   for (const step of drain(x, part, 1)) {
     if (step === YIELD && ++slices > 2) return

@@ -12,7 +12,6 @@ import { exprKey, forEachChild, mapChildren } from '../bind/scope.ts'
 import { hasPart, isObjectName, withStoredConstants } from '../catalog/stored-constants.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { Expr } from '../query.ts'
-import { boolOid } from '../types/oids.ts'
 import { plainContext, type Value } from '../types/type.ts'
 import { compile, typeOf } from './expressions/compile.ts'
 import { constantOf, isFixed } from './expressions/constant-folding.ts'
@@ -133,13 +132,4 @@ export function sameWithValues(scope: PlanScope, expr: Expr, stored: Expr): bool
     const text = type.format(wanted, plain)
     return decide(scope, given, `is '${text}'`, (value) => value !== null && type.format(value, plain) === text)
   })
-}
-
-/** Returns a condition of WHERE without the alternatives that constants and parameters decide. */
-export function withoutDecided(scope: PlanScope, expr: Expr): Expr {
-  if (expr.kind !== 'or' || isFixed(scope, expr)) return expr
-  const outcomes = expr.args.map((e) => decide(scope, e))
-  if (outcomes.includes(true)) return { kind: 'const', text: 't', type: boolOid, typmod: -1 }
-  const args = expr.args.filter((_, i) => outcomes[i] === undefined)
-  return args.length === 1 ? args[0] : { ...expr, args }
 }

@@ -6,46 +6,49 @@
  * Not here: INSERT, UPDATE, DELETE (plan-modify.ts).
  */
 
+import { outputsOf } from '../bind/collation.ts'
 import { bounded, isBounded, spend } from '../bind/effort.ts'
-import { conjuncts, exprKey, forEachChild, sameExpr, someChild } from '../bind/scope.ts'
+import { conjuncts, exprKey, forEachChild, someChild } from '../bind/scope.ts'
 import type { Rights } from '../catalog/privileges.ts'
 import { WithTransitions } from '../execute/constraints/transition-tables.ts'
-import type { Eval, Operator } from '../execute/execution.ts'
-import { type Computation, Limit, LimitWithTies, Project, limitOf as rowsOf } from '../execute/operators/basic.ts'
+import type { Estimate, Eval, Operator } from '../execute/execution.ts'
+import { type Computation, Limit, LimitWithTies, Project } from '../execute/operators/basic.ts'
 import { Unique } from '../execute/operators/distinct.ts'
 import { ProjectSet, type SetComputation } from '../execute/operators/project-set.ts'
 import { Sort } from '../execute/operators/sort.ts'
 import { rowOrder, type SortKey } from '../execute/operators/sort-order.ts'
 import { BatchedScan } from '../execute/scan/batched-scan.ts'
 import { addTopFilter } from '../execute/scan/runtime-filter.ts'
-import { familiesOf } from '../functions/registry.ts'
 import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
-import { distinctRows, ordersDuplicatesTogether, sortsBeforeDistinct } from './clauses/distinct.ts'
+import { distinctRows, sortsBeforeDistinct } from './clauses/distinct.ts'
+import { fromPath } from './clauses/from-path.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
 import { planLateColumns } from './clauses/late-columns.ts'
-import { pagedWindowOrder, withLimitedBranches } from './clauses/limit-pushdown.ts'
-import { extremeQuery } from './clauses/min-max.ts'
-import { planSetOperation } from './clauses/set-operation-plan.ts'
+import { firstRows, inputOrder, rowGoal, streamsWindow } from './clauses/row-goals.ts'
+import { prepareSetQuery } from './clauses/set-operation-plan.ts'
 import { planWindows } from './clauses/window-plan.ts'
 import { planCommonTables } from './clauses/with-plan.ts'
-import { distinctCount, rowsAsked, rowsExpected, valueCount } from './cost/estimate.ts'
+import { rowsAsked, rowsExpected, valueCount } from './cost/estimate.ts'
+import { combinedDistinct } from './cost/multicolumn-estimate.ts'
 import { filtered, groupedInto, limited, severalEach } from './cost/plan-estimates.ts'
+import { conjunctionSelectivity } from './cost/related-conditions.ts'
 import { planDistributed } from './distributed/distribute.ts'
 import { equalityType, orderedType } from './expressions/collation.ts'
 import { compile, typeOf } from './expressions/compile.ts'
 import { foldQuery } from './expressions/constant-folding.ts'
 import { exprText } from './expressions/expr-text.ts'
 import { acts } from './expressions/volatility.ts'
-import type { NearestFirst } from './index-planner.ts'
-import { addFrom, addWhere, emptyProblem, functionRows, iterator } from './joins/from-problem.ts'
-import { problemPath } from './joins/problem-path.ts'
-import type { Condition } from './joins/rel.ts'
+import { functionRows, iterator } from './joins/from-problem.ts'
+import { type Condition, condition } from './joins/rel.ts'
 import { planModify } from './modify/plan-modify.ts'
 import { planRewritten } from './modify/plan-rewritten.ts'
 import { planRowLocks } from './modify/row-locks.ts'
-import { type Path, sortCost } from './paths/access-path.ts'
+import { isGrouped } from './normalize/clauses.ts'
+import { normalize } from './normalize/normalize.ts'
+import { startsWith } from './normalize/push-down.ts'
+import { type Path, rowCost, sortCost } from './paths/access-path.ts'
 import { type PlanBuilder, PlanScope } from './scope.ts'
 import { withVirtualValues } from './virtual-columns.ts'
 
@@ -56,112 +59,146 @@ export interface Planned {
   readonly rows: number
 }
 
+export interface QueryEstimate extends Estimate {
+  /** ORDER BY needs no sort of all rows. */
+  readonly isSorted: boolean
+}
+
+/** A query that can be costed before its operators are built. */
+export interface PreparedQuery {
+  estimate(): QueryEstimate
+  build(): Planned
+}
+
 /** @param reader whose rights count, where they are not those of the query around */
 export function planQuery(builder: PlanBuilder, query: Query, parent: PlanScope | undefined, reader?: Rights): Planned {
   if (!isBounded()) return bounded(builder.context, () => planQuery(builder, query, parent, reader))
+  return prepareQuery(builder, query, parent, reader).build()
+}
+
+/** @param taken the rows that the consumer is expected to take, if it stops early */
+export function prepareQuery(
+  builder: PlanBuilder,
+  query: Query,
+  parent: PlanScope | undefined,
+  reader?: Rights,
+  taken?: number,
+): PreparedQuery {
   spend(500)
-  if (parent === undefined) query = withVirtualValues(builder.context.names.catalog, query)
-  const written = new PlanScope(builder, query, parent, undefined, reader)
-  const limited = builder.fragmentInputs === undefined ? withLimitedBranches(written) : undefined
-  const scope = limited === undefined ? written : new PlanScope(builder, limited, parent, undefined, reader)
-  if (query.rewritten !== undefined) return planRewritten(scope, query.rewritten)
-  const finish = planCommonTables(scope)
-  const planned =
+  const written = parent === undefined ? withVirtualValues(builder.context.names.catalog, query) : query
+  const scope = new PlanScope(builder, written, parent, undefined, reader)
+  if (query.rewritten !== undefined) return uncosted(() => planRewritten(scope, written.rewritten!))
+  const finish = planCommonTables(normalize(scope))
+  const body =
     query.modify !== undefined
-      ? planModify(scope)
+      ? uncosted(() => planModify(scope))
       : query.setOperation !== undefined
-        ? planSetQuery(scope)
-        : planSelect(scope)
-  foldQuery(scope)
-  const finished = finish(planned)
-  if (parent !== undefined || !builder.keepsTransitions) return finished
-  return { ...finished, operator: new WithTransitions(finished.operator) }
+        ? prepareSetQuery(scope, taken)
+        : prepareSelect(scope, taken)
+  let estimate: QueryEstimate | undefined
+  let isUsed = false
+  return {
+    estimate: () => {
+      // Distribution needs a scope whose subqueries are not merged yet.
+      isUsed ||= builder.distributes
+      return (estimate ??= body.estimate())
+    },
+    build: () => {
+      if (isUsed) return prepareQuery(builder, query, parent, reader, taken).build()
+      isUsed = true
+      const planned = body.build()
+      foldQuery(scope)
+      const finished = finish(planned)
+      if (parent !== undefined || !builder.keepsTransitions) return finished
+      return { ...finished, operator: new WithTransitions(finished.operator) }
+    },
+  }
 }
 
-/** Rows of FROM and WHERE; in the order of the `keys`, where an index gives that for less than a sort. */
-export function planFrom(
-  scope: PlanScope,
-  keys: readonly SortItem[] = [],
-): { operator: Operator; rows: number; ordered: boolean } {
-  const { query, builder } = scope
-  const problem = emptyProblem([])
-  for (const node of query.from) addFrom(problem, scope, node, false, nearestFirst(scope, keys))
-  // Those before have come with the table that is changed.
-  for (const c of conjuncts(query.where).slice(query.modify?.barriers?.at(-1))) addWhere(problem, scope, c)
-  const any = problemPath(problem, [], new Set())
-  const { rows } = any
-  const grouped = query.groupBy.length > 0 || query.distinct !== undefined
-  const groupKeys =
-    query.groupBy.length > 0 ? query.groupBy : query.distinct?.length ? query.distinct : keys.map((k) => k.expr)
-  const sorted = grouped ? Math.min(rows, valueCount(scope, groupKeys)) : rows
-  const wanted = ((limitGuess(scope) ?? sorted) * rows) / sorted
-  // What is behind the limit is not read. But conditions may let fewer rows pass than expected: the whole must not be ruinous.
-  const costOfFirst = ({ startup, cost }: Path, read: number): number =>
-    startup + (cost - startup) * Math.min(1, Math.max(0.01, read / rows))
-  // A join often has far more rows than expected, as when both tables are filtered by one tenant, and then stops early.
-  // A live query that stops early also depends on fewer rows.
-  const bias = query.limit !== undefined && (problem.items.length > 1 || builder.context.reads !== undefined) ? 2 : 1
-  const inOrder = (by: readonly SortItem[], read: number): Path | undefined => {
-    const path = problemPath(problem, [], new Set(), { scope, keys: by })
-    return path.ordered && costOfFirst(path, read) <= builder.penalty('sort') + bias * any.cost + sortCost(sorted)
-      ? path
-      : undefined
-  }
-  const streams = !grouped && !query.hasAggregates && query.windows.length === 0 && query.orderBy.length === 0
-  if (streams && query.limit !== undefined && problem.items.length > 1) {
-    // A hash join reads one input whole before its first row.
-    const lookups = problemPath(problem, [], new Set(), { scope, keys: [] })
-    if (costOfFirst(lookups, wanted) < costOfFirst(any, wanted))
-      return { operator: lookups.build(), rows, ordered: false }
-  }
-  // All rows of a join come sooner by hashing.
-  if (keys.length > 0 && (query.limit !== undefined || (problem.items.length <= 1 && query.from[0]?.kind !== 'join'))) {
-    const whole = inOrder(keys, wanted)
-    if (whole !== undefined) return { operator: whole.build(), rows, ordered: true }
-    const stops = keys.length > 1 && !grouped && query.marks.length === 0 && hasSteadyLimit(scope)
-    const partly = stops ? inOrder([keys[0]], wanted + rows / distinctCount(scope, keys[0].expr)) : undefined
-    if (partly !== undefined) return { operator: candidates(scope, partly.build(), [keys[0]]), rows, ordered: false }
-  }
-  return { operator: any.build(), rows, ordered: false }
+function uncosted(build: () => Planned): PreparedQuery {
+  return { build, estimate: () => ({ rows: 1000, startup: 0, cost: 1000 * rowCost, isSorted: false }) }
 }
 
-/** Of rows in the order of the first keys: those that may be within the limit, once they are sorted by the others as well. */
+/** Returns the rows of FROM and WHERE of a statement that writes. */
+export function planFrom(scope: PlanScope): { operator: Operator; rows: number } {
+  const path = fromPath(scope, [], undefined)
+  return { operator: path.build(), rows: path.rows }
+}
+
+function prepareSelect(scope: PlanScope, taken: number | undefined): PreparedQuery {
+  const goal = rowGoal(scope, taken)
+  const keys = inputOrder(scope, goal !== undefined)
+  let path: Path | undefined
+  return {
+    estimate: () => selectEstimate(scope, (path ??= fromPath(scope, keys, goal))),
+    build: () => {
+      const gather = path === undefined && taken === undefined ? planDistributed(scope) : undefined
+      if (gather !== undefined) return planSelect(scope, gather, [])
+      path ??= fromPath(scope, keys, goal)
+      return planSelect(scope, { operator: path.build(), rows: path.rows, isGrouped: false }, path.ordered ? keys : [])
+    },
+  }
+}
+
+/** Follows the clauses after WHERE. */
+function selectEstimate(scope: PlanScope, from: Path): QueryEstimate {
+  const { query } = scope
+  const { groupBy, having, distinct, orderBy, windows } = query
+  let { rows, startup, cost } = from
+  const add = (work: number, blocks: boolean): void => {
+    cost += work
+    if (blocks) startup = cost
+  }
+  if (isGrouped(query)) {
+    add(rows * rowCost, !from.ordered)
+    rows = groupBy.length === 0 ? 1 : Math.min(rows, combinedDistinct(scope, groupBy))
+  }
+  if (having !== undefined) rows *= conjunctionSelectivity(conjuncts(having).map((e) => condition(scope, e)))
+  if (windows.length > 0) add(from.ordered ? rows * rowCost : windows.length * sortCost(rows), !from.ordered)
+  if (distinct !== undefined) {
+    add(rows * rowCost, false)
+    rows = Math.min(rows, valueCount(scope, distinct.length > 0 ? distinct : outputsOf(query).map(({ expr }) => expr)))
+  }
+  const isSorted = orderBy.length === 0 || from.ordered
+  if (!isSorted) add(sortCost(rows), true)
+  return { ...afterLimit(scope, { rows, startup, cost }), isSorted }
+}
+
+export function afterLimit(scope: PlanScope, input: Estimate): Estimate {
+  const { limit, offset } = scope.query
+  const count = limit === undefined ? Number.POSITIVE_INFINITY : (rowsExpected(scope, limit) ?? 100)
+  const { rows, startup, cost } = limit || offset ? limited(count, rowsExpected(scope, offset))(input) : input
+  return { rows: Math.max(1e-6, rows), startup, cost }
+}
+
+/** Of rows in the order of the keys: those that may be within the limit, once they are sorted by further keys as well. */
 function candidates(scope: PlanScope, input: Operator, keys: readonly SortItem[]): Operator {
-  const { count, offset } = limitOf(scope)!
-  const both: Eval = (x) => (rowsOf(offset, x, 'OFFSET') ?? 0) + (rowsOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY)
-  const limit = withTies(scope, input, keys, both, undefined)
-  limit.estimate = limited(limitGuess(scope), undefined)
+  const limit = withTies(scope, input, keys, compile(scope, firstRows(scope)!).eval, undefined)
+  limit.estimate = limited(rowGoal(scope, undefined), undefined)
   return limit
 }
 
-function planSelect(scope: PlanScope): Planned {
-  const extreme = scope.builder.partialQueries.has(scope.query) ? undefined : extremeQuery(scope)
-  if (extreme !== undefined)
-    return planSelect(new PlanScope(scope.builder, extreme, scope.parent, undefined, scope.reader))
+/** @param order that of the input's rows */
+function planSelect(
+  scope: PlanScope,
+  from: { readonly operator: Operator; readonly rows: number; readonly isGrouped: boolean },
+  order: readonly SortItem[],
+): Planned {
   const { query } = scope
-  const grouped = query.groupBy.length > 0 || query.groupingSets !== undefined || query.hasAggregates
-  const reorders =
-    (grouped && !isPageOfGroups(query)) ||
-    query.windows.length > 0 ||
-    (query.distinct !== undefined && !(query.limit !== undefined && ordersDuplicatesTogether(query))) ||
-    query.hasSrf
-  const windowOrder = query.windows.length > 0 ? pagedWindowOrder(scope) : undefined
-  const gather = planDistributed(scope)
-  const from =
-    gather === undefined
-      ? planFrom(scope, windowOrder ?? (reorders ? [] : query.orderBy))
-      : { ...gather, ordered: false }
-  let { operator, ordered: sorted } = from
-  if (grouped && !gather?.isGrouped) {
+  const grouped = isGrouped(query)
+  let { operator } = from
+  let sorted = order.length > 0
+  if (grouped && !from.isGrouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
     operator = planGapFill(scope, planAggregation(scope, operator, from.rows, sorted))
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
   }
   if (query.windows.length > 0) {
-    if (sorted) operator = candidates(scope, operator, windowOrder!)
-    sorted = false
+    if (sorted && !streamsWindow(scope)) operator = candidates(scope, operator, order)
     const keys = query.windows.flatMap((w) => [...w.partitionBy, ...w.orderBy.map((o) => o.expr)])
-    operator = planWindows(scope, query.hasSrf ? planSets(scope, operator, keys) : operator)
+    const windows = planWindows(scope, query.hasSrf ? planSets(scope, operator, keys) : operator, order)
+    operator = windows.operator
+    sorted = query.distinct === undefined && !query.hasSrf && startsWith(windows.order, query.orderBy)
   }
   const marked = query.marks.length > 0
   const keys = query.orderBy
@@ -186,18 +223,12 @@ function planSelect(scope: PlanScope): Planned {
     sorted = true
   }
   if (query.distinct !== undefined && !setsLast) return finishDistinct(scope, operator, from.rows, sorted)
-  let limited = false
-  if (keys.length > 0 && !sorted) {
-    const done = planSort(scope, operator, keys, marked ? undefined : limitOf(scope))
-    operator = done
-  }
+  if (keys.length > 0 && !sorted) operator = planSort(scope, operator, keys, marked ? undefined : limitOf(scope))
   if (marked) operator = planRowLocks(scope, operator)
-  if (query.limit !== undefined || query.offset !== undefined) {
-    operator = planLimit(scope, operator, keys)
-    limited = true
-  }
+  const isLimited = query.limit !== undefined || query.offset !== undefined
+  if (isLimited) operator = planLimit(scope, operator, keys)
   const targets = planTargets(scope, late?.(operator) ?? operator, query.targets)
-  return { ...targets, rows: limited ? Math.min(from.rows, 100) : from.rows }
+  return { ...targets, rows: isLimited ? Math.min(from.rows, 100) : from.rows }
 }
 
 function lateColumns(
@@ -227,40 +258,8 @@ function lateColumns(
   return planLateColumns(scope, input, sorts && !isFiltered ? rows : read, limited)
 }
 
-/** Whether some groups are asked for, in the order of their keys: rows that come in it are grouped as far as they are needed. */
-function isPageOfGroups({ groupBy, groupingSets, orderBy, limit }: Query): boolean {
-  if (limit === undefined || groupingSets !== undefined || orderBy.length !== groupBy.length) return false
-  return groupBy.every((key) => key.kind === 'var' && orderBy.some((o) => sameExpr(o.expr, key)))
-}
-
 function havingCondition(scope: PlanScope): Condition {
   return { scope, expr: scope.query.having!, rels: new Set(), hasSublink: true, volatile: false }
-}
-
-/** ORDER BY a distance, the nearest first, of the only relation. */
-function nearestFirst(scope: PlanScope, keys: readonly SortItem[]): NearestFirst | undefined {
-  const { query } = scope
-  // Whatever tests rows afterwards may need more of them than the index was asked for.
-  if (
-    keys.length !== 1 ||
-    query.from.length !== 1 ||
-    query.limit === undefined ||
-    query.withTies ||
-    query.distinct !== undefined ||
-    query.windows.length > 0 ||
-    query.marks.length > 0
-  )
-    return undefined
-  const [{ expr: distance, descending, nullsFirst }] = keys
-  if (descending || nullsFirst || distance.kind !== 'func') return undefined
-  if (!familiesOf(distance.operator ?? 0).some((f) => f.purpose === 'o')) return undefined
-  return { scope, distance, count: query.limit, offset: query.offset, expected: limitGuess(scope)! }
-}
-
-/** How many rows LIMIT and OFFSET read. An unknown limit is taken for a page. */
-function limitGuess(scope: PlanScope): number | undefined {
-  const { limit, offset } = scope.query
-  return limit === undefined ? undefined : (rowsExpected(scope, limit) ?? 100) + (rowsExpected(scope, offset) ?? 0)
 }
 
 // ---- targets
@@ -384,7 +383,7 @@ function hasSteadyLimit(scope: PlanScope): boolean {
   return limit !== undefined && !withTies && ![limit, offset].some((e) => e !== undefined && acts(scope, e))
 }
 
-function limitOf(scope: PlanScope): { count: Eval | undefined; offset: Eval | undefined } | undefined {
+export function limitOf(scope: PlanScope): { count: Eval | undefined; offset: Eval | undefined } | undefined {
   const { query } = scope
   if (!hasSteadyLimit(scope)) return undefined
   return {
@@ -492,15 +491,4 @@ function uniqueBy(scope: PlanScope, sorted: Operator, keys: readonly Expr[]): Op
   )
   operator.estimate = groupedInto(() => [valueCount(scope, keys)])
   return operator
-}
-
-// ---- set operations
-
-function planSetQuery(scope: PlanScope): Planned {
-  const { query } = scope
-  const { operator: combined, rows } = planSetOperation(scope)
-  let operator = combined
-  if (query.orderBy.length > 0) operator = planSort(scope, operator, query.orderBy, limitOf(scope))
-  if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, query.orderBy)
-  return { ...planTargets(scope, operator, query.targets), rows }
 }

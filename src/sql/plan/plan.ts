@@ -22,7 +22,9 @@ import type { Entry, Expr, Query } from '../query.ts'
 import type { Field } from '../session-api.ts'
 import { ObservedRows, type RowEstimator } from './cost/observed-rows.ts'
 import { withRemoteQuery } from './distributed/remote-query.ts'
+import { tableFunctionBody } from './expressions/routine.ts'
 import { type Planner, planClusterRead, planParallelRead } from './heavy-reads.ts'
+import { tableCall } from './normalize/table-functions.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
 import { PlanBuilder } from './scope.ts'
@@ -66,13 +68,14 @@ export function makePlan(
 ): Plan {
   if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
   const { catalog, rights } = context.names
-  const { locks, related, prunable, guarded } = lockList(query, catalog)
+  const { locks, related, prunable, guarded, functionBodies } = lockList(query, catalog, context)
   if ((guarded || !rights.superuser) && context.replicated === undefined) checkRights(rights, query)
   if (thread.isWorker && !locks.every(({ key }) => isPlainlyStored(catalog.relation(Number(key)))))
     requireOrderingThread()
   const plan: Planner = (adjust) => {
     const builder = new PlanBuilder(context, tables, rows, explained)
     builder.runsWhole = true
+    builder.functionBodies = functionBodies
     builder.observed = new ObservedRows(query)
     adjust?.(builder)
     return { builder, planned: planQuery(builder, query, undefined) }
@@ -148,11 +151,15 @@ export function fieldsOf(context: BindContext, query: Query, outputs: readonly n
   }))
 }
 
-/** Table locks that running the query takes, strongest per table; and whether it reads by views of others than superusers. */
+/**
+ * Table locks that running the query takes, strongest per table; and whether it reads by views of others than superusers.
+ * @param context given if table functions may be inlined. Their tables are then locked with the query's.
+ */
 export function lockList(
   query: Query,
   catalog: Catalog,
-): Pick<Plan, 'related' | 'prunable' | 'guarded'> & { readonly locks: { key: string; mode: number }[] } {
+  context?: BindContext,
+): Pick<Plan, 'locks' | 'related' | 'prunable' | 'guarded'> & Pick<PlanBuilder, 'functionBodies'> {
   let guarded = false
   const modes = new Map<number, number>()
   const required = new Set<number>()
@@ -206,11 +213,26 @@ export function lockList(
   const lockedWhole = new Set<Query>()
   /** The views being visited, which may form a cycle. */
   const openViews = new Set<number>()
+  const functionBodies = new Map<number, Query>()
+  /** By function: whether its body is being visited. */
+  const visiting = new Map<number, boolean>()
+  const visitFunction = (func: number): void => {
+    // A recursive function would be inlined without end.
+    if (visiting.get(func)) functionBodies.delete(func)
+    const body = visiting.has(func) ? undefined : tableFunctionBody(context!, func)
+    if (body === undefined) return
+    functionBodies.set(func, body)
+    visiting.set(func, true)
+    visitQuery(body)
+    visiting.set(func, false)
+  }
   const visitQuery = (q: Query): void => {
     q.entries.forEach((e: Entry, i) => {
       if (e.kind === 'join' && e.view !== undefined) guard(e.view.relation)
       const locked = lockedWhole.has(q) || q.marks.some((m) => m.entries.includes(i))
       if (locked && e.kind === 'subquery') lockedWhole.add(e.query)
+      const call = context && tableCall(e)
+      if (call !== undefined) visitFunction(call.func)
       if (e.kind !== 'relation' || systemRelation(e.relation) !== undefined) return
       add(e.relation, q.modify?.target === i ? rowExclusive : locked ? rowShare : accessShare, 'entry')
       const relation = catalog.relation(e.relation)
@@ -249,5 +271,6 @@ export function lockList(
   for (const table of related) for (const { oid } of withParts(catalog, table)) required.add(oid)
   const prunable = [...modes.keys()].filter((oid) => !required.has(oid))
   const locks = [...modes].map(([oid, mode]) => ({ key: String(oid), mode }))
-  return { locks, related: [...related], prunable: prunable.length === 0 ? noTables : new Set(prunable), guarded }
+  const spared = prunable.length === 0 ? noTables : new Set(prunable)
+  return { locks, related: [...related], prunable: spared, guarded, functionBodies }
 }

@@ -273,7 +273,7 @@ export function rowConditions(scope: PlanScope, entry: number, table: RelationDe
   if (isTarget && command === 'update') commands.push('w')
   else if (isTarget && command === 'delete') commands.push('d')
   else if ('isUpdated' in scope.query.entries[entry] || marks.some((m) => m.entries.includes(entry))) commands.push('w')
-  if (!isTarget || command === 'merge' || readsTarget(scope.query)) commands.push('r')
+  if (!isTarget || command === 'merge' || readsTarget(scope.written)) commands.push('r')
   const tests = commands.flatMap((c) => rulesFor(rights, table, c, false).map((r) => r.test))
   checkTests(scope, rights, table, tests)
   if (tests.some((test) => mayReadRows(rights, test)))
@@ -325,7 +325,7 @@ export function rowRules(
       requireMergeable(table, rules, scope.query.command === 'update' ? columns : (conflict?.columns ?? []))
   }
   // What the statement shows must be visible to it.
-  if (state !== 'merge' && readsTarget(scope.query)) rules.push(...rulesFor(rights, table, 'r', false))
+  if (state !== 'merge' && readsTarget(scope.written)) rules.push(...rulesFor(rights, table, 'r', false))
   checkTests(
     scope,
     rights,

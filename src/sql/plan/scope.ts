@@ -13,7 +13,7 @@ import type { Rights } from '../catalog/privileges.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import type { PlannedCalls } from '../execute/operators/movable.ts'
 import type { TableAccess, Tables } from '../execute/tables.ts'
-import type { Entry, Expansion, Expr, Query } from '../query.ts'
+import type { Entry, Expansion, Expr, Query, Var } from '../query.ts'
 import { isReadable } from '../types/container/record.ts'
 import { boolOid, byteaOid, oidOid, xidOid } from '../types/oids.ts'
 import type { Type } from '../types/type.ts'
@@ -42,6 +42,8 @@ const pseudoTypes: Readonly<Record<number, number>> = {
   [rowPresence]: boolOid,
   [rowKey]: byteaOid,
 }
+
+const noBodies: ReadonlyMap<number, Query> = new Map()
 
 /** The indirection through which a shared plan reaches the session that runs it. */
 export interface PlanBorrower {
@@ -119,6 +121,10 @@ export class PlanBuilder {
   fragmentInputs: FragmentInputs | undefined
   /** Queries whose aggregates return their states, for a gateway to merge. */
   readonly partialQueries = new Set<Query>()
+  /** The bodies of the table functions that may be inlined, by OID. The plan's locks cover their tables. */
+  functionBodies: ReadonlyMap<number, Query> = noBodies
+  /** Counts the subqueries that were costed with join conditions or an order. */
+  subqueryVariants = 0
 
   readonly tables: Tables
   readonly rows: RowEstimator
@@ -231,7 +237,10 @@ export interface SublinkCode {
 
 export class PlanScope {
   readonly builder: PlanBuilder
-  readonly query: Query
+  /** The query before normalization. Privileges and constant errors follow this form. */
+  readonly written: Query
+  /** Changes only while it is normalized (normalize/normalize.ts). */
+  query: Query
   readonly parent: PlanScope | undefined
   readonly sources: (Source | undefined)[]
   /** Expressions that are in a register already (grouped, aggregated, windowed, sorted by), by exprKey. */
@@ -259,6 +268,8 @@ export class PlanScope {
   carried: { readonly entry: number; readonly columns: () => readonly number[]; isUnread?: boolean } | undefined
   /** Above a Gather of partial aggregates: the register of each one's state, by exprKey. */
   partialStates: ReadonlyMap<string, number> | undefined
+  /** In a merged subquery: returns the outputs in which its parent rejects NULL. */
+  nonNullOutputs: (() => readonly Expr[]) | undefined
 
   constructor(
     builder: PlanBuilder,
@@ -271,7 +282,7 @@ export class PlanScope {
     this.reader = reader
     this.problem = problem ?? builder.nextProblem()
     this.builder = builder
-    this.query = query
+    this.written = this.query = query
     this.parent = parent
     this.sources = new Array(query.entries.length).fill(undefined)
   }
@@ -327,6 +338,12 @@ export class PlanScope {
       this.sources[entry] = source
     }
     return source
+  }
+
+  /** Returns a column of this query that stands for an expression of another scope, which is evaluated there. */
+  borrow(scope: PlanScope, expr: Expr): Var {
+    const entry = this.sources.push({ kind: 'inlined', scope, exprs: [expr] }) - 1
+    return { kind: 'var', up: 0, entry, column: 1, type: expr.type, typmod: expr.typmod }
   }
 
   /** Whether evaluating it twice may give different values, or has effects. */

@@ -18,7 +18,7 @@ export interface ScanRequest {
   readonly conditions: readonly Condition[]
   readonly available: ReadonlySet<Rel>
   readonly order: Order | undefined
-  readonly nearest: NearestFirst | undefined
+  readonly nearest?: NearestFirst | undefined
 }
 
 export interface EstimateContext extends Pick<ExecutionSession, 'catalog' | 'participants'> {

@@ -13,6 +13,7 @@ import { walkQuery } from '../bind/expression-walk.ts'
 import { contains } from '../bind/function-call.ts'
 import type { Expr, Query } from '../query.ts'
 import { acts } from './expressions/volatility.ts'
+import { isUnionAll } from './normalize/push-down.ts'
 import type { PlanScope } from './scope.ts'
 
 /** Queries never change. By entry the columns that are read of it; 0 is the whole row. */
@@ -20,10 +21,20 @@ const known = new WeakMap<Query, readonly ReadonlySet<number>[]>()
 
 /** The query of an entry, without what is computed for nobody. */
 export function withoutUnread(scope: PlanScope, entry: number, query: Query): Query {
+  const read = scope.query.modify === undefined ? columnsRead(scope.query)[entry] : undefined
+  return read === undefined || read.has(0) ? query : withOnly(scope, query, read)
+}
+
+function withOnly(scope: PlanScope, query: Query, read: ReadonlySet<number>): Query {
   // Rows that are compared with each other need all their columns.
-  if (query.setOperation !== undefined || query.distinct?.length === 0 || scope.query.modify !== undefined) return query
-  const read = columnsRead(scope.query)[entry]
-  if (read.has(0)) return query
+  if (query.distinct?.length === 0) return query
+  if (query.setOperation !== undefined) {
+    if (query.orderBy.length > 0 || !isUnionAll(query.setOperation)) return query
+    const entries = query.entries.map((e) =>
+      e.kind === 'subquery' ? { ...e, query: withOnly(scope, e.query, read) } : e,
+    )
+    return { ...query, entries }
+  }
   let column = 0
   let changed = false
   const targets = query.targets.map((t) => {

@@ -8,7 +8,7 @@ import { columnsOf, ifPresent, isTargetVersion, mapVars, sameExpr } from '../bin
 import type { Catalog } from '../catalog/catalog.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import type { Expr, Query, Var } from '../query.ts'
-import { hasOuterJoin } from './joins/semi-join.ts'
+import { hasOuterJoin } from './normalize/outer-joins.ts'
 
 type Level = Pick<Query, 'entries' | 'from' | 'modify' | 'groupBy' | 'groupingSets'>
 

@@ -24,6 +24,9 @@ export function readByKey(table: RelationDescriptor): number[] {
   return partitionKeyOf(table).flatMap((k) => columnsOf(k.expr))
 }
 
+/** The strategy of a test for IS NULL. */
+export const isNullStrategy = 0
+
 /** A query's condition on a part of the key. */
 export interface KeyTest extends ColumnTest {
   /** `exprKey` of the part: partitions may be divided by it again. */
@@ -198,10 +201,16 @@ export class PartitionRouter {
   leavesFor(tests: readonly KeyTest[]): RelationDescriptor[] {
     const own = this.#names.map((name) =>
       tests.flatMap(({ part, strategy, values }) =>
-        part === name ? [{ strategy, values: values.filter((value) => value !== null) }] : [],
+        part === name && strategy !== isNullStrategy
+          ? [{ strategy, values: values.filter((value) => value !== null) }]
+          : [],
       ),
     )
-    return this.#matching(own).flatMap((p) => (p.below === undefined ? [p.table] : p.below.leavesFor(tests)))
+    const isNull = tests.some(({ part, strategy }) => strategy === isNullStrategy && this.#names.includes(part))
+    // A NULL in any column of a range key belongs to the default partition.
+    const isKnown = isNull && (this.#names.length === 1 || this.table.partitioning!.strategy === 'range')
+    const matching = this.#matching(own).filter((part) => !isKnown || part === this.partOf([null]))
+    return matching.flatMap((p) => (p.below === undefined ? [p.table] : p.below.leavesFor(tests)))
   }
 
   /** @param tests by key column, without NULL values */
@@ -215,7 +224,7 @@ export class PartitionRouter {
       const only = this.partOf(candidates.map((values) => values![0]))
       return only === undefined ? [] : [only]
     }
-    if (strategy === 'hash') return this.#parts
+    if (strategy === 'hash' && (candidates.length > 1 || candidates[0] === undefined)) return this.#parts
     const all = this.#default === undefined ? this.#parts : [...this.#parts, this.#default]
     const listed = candidates[0] && new Set(candidates[0].map((value) => this.partOf([value])))
     if (listed !== undefined) return all.filter((part) => listed.has(part))

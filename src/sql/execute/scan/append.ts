@@ -4,29 +4,9 @@
  * outer relations count: it is looked at each time.
  */
 import { END, type Step } from '../../../base/index.ts'
-import type { Eval, Execution, NodeDescription } from '../execution.ts'
+import type { Execution, NodeDescription } from '../execution.ts'
 import { Operator } from '../execution.ts'
-import type { KeyTest, PartitionRouter } from '../modify/partition-router.ts'
 import { Concatenation } from '../prefetch.ts'
-
-/** A condition on a part of the key; `list`: the value is an array of which one will do. */
-export interface KeyCondition {
-  readonly part: KeyTest['part']
-  readonly strategy: number
-  readonly value: Eval
-  readonly list: boolean
-  /** Whether the value is known while planning. */
-  readonly constant: boolean
-  /** Whether it is known before the statement takes its locks. */
-  readonly isFixed: boolean
-}
-
-export function keyTests(x: Execution, conditions: readonly KeyCondition[]): KeyTest[] {
-  return conditions.map(({ part, strategy, value, list }) => {
-    const v = value(x)
-    return { part, strategy, values: v === null ? [] : list ? v.items : [v] }
-  })
-}
 
 export interface AppendOptions {
   /** By the object id of the table. */
@@ -34,8 +14,8 @@ export interface AppendOptions {
   /** Set under a limit. The tables that it selects are read first, and may spare the requests to other regions. */
   readonly isNear?: ((table: number) => boolean) | undefined
   readonly registers: ReadonlyMap<number, number>
-  /** What tells which partitions are read; undefined: all tables are. */
-  readonly pruning: { readonly router: PartitionRouter; readonly conditions: readonly KeyCondition[] } | undefined
+  /** Returns the scans that an execution reads, and may suspend. Without it all are read. */
+  readonly choose: ((x: Execution) => readonly Operator[]) | undefined
 }
 
 export class Append extends Operator {
@@ -74,7 +54,7 @@ export class Append extends Operator {
   }
   #advance(x: Execution, taker: Operator | undefined): Step {
     // A value may have to be waited for: then this is called again.
-    if (!this.#chosen) this.#rows.start(x, this.#nearOf(this.#choose(x)))
+    if (!this.#chosen) this.#rows.start(x, this.#nearOf(this.options.choose?.(x) ?? this.#all))
     this.#chosen = true
     const step = this.#rows.next(x, taker)
     if (step !== END || this.#far === undefined) return step
@@ -89,13 +69,6 @@ export class Append extends Operator {
     const near = new Set([...scans].flatMap(([table, scan]) => (isNear(table) ? scan : [])))
     this.#far = chosen.filter((scan) => !near.has(scan))
     return chosen.filter((scan) => near.has(scan))
-  }
-  #choose(x: Execution): readonly Operator[] {
-    const { pruning, scans } = this.options
-    if (pruning === undefined) return this.#all
-    const leaves = pruning.router.leavesFor(keyTests(x, pruning.conditions))
-    // Those that constants rule out are not in the plan.
-    return leaves.flatMap((leaf) => scans.get(leaf.oid) ?? [])
   }
   close(x: Execution): void {
     this.batch = undefined

@@ -108,7 +108,7 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
 function stagedCall(scope: PlanScope, a: Aggregate, waiting: Computation[]): AggregateCall {
   const state = scope.partialStates?.get(exprKey(a))
   const { builder } = scope
-  if (state === undefined && !builder.partialQueries.has(scope.query)) return planCall(scope, a, waiting)
+  if (state === undefined && !builder.partialQueries.has(scope.written)) return planCall(scope, a, waiting)
   const plain = plainContext(builder.context.types)
   const call = planCall(scope, a, state === undefined ? waiting : [])
   const { code } = call

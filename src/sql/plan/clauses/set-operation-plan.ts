@@ -1,11 +1,14 @@
 /** UNION, INTERSECT, EXCEPT and recursion. */
 
+import { knobs, probe } from '../../../base/index.ts'
 import { Aggregation } from '../../execute/aggregate/aggregation.ts'
-import type { Operator } from '../../execute/execution.ts'
+import type { Estimate, Operator } from '../../execute/execution.ts'
 import { Append, type Computation, Project } from '../../execute/operators/basic.ts'
 import { RecursiveUnion, WorkTable, WorkTableScan } from '../../execute/operators/cte.ts'
+import { MergeAppend } from '../../execute/operators/merge-append.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SetOperationScan } from '../../execute/operators/set-operation.ts'
+import { Sort } from '../../execute/operators/sort.ts'
 import { WalkingUnion, type WalkOptions } from '../../execute/scan/walk.ts'
 import { constantExpression, registerExpression } from '../../execute/vector/term.ts'
 import { aggregateCode } from '../../functions/aggregate/aggregates.ts'
@@ -15,23 +18,105 @@ import type { Type } from '../../types/type.ts'
 import { groupedInto } from '../cost/plan-estimates.ts'
 import { equalityType } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
-import { type Planned, planQuery } from '../plan-query.ts'
+import { hasVolatile } from '../expressions/volatility.ts'
+import { isUnionAll, resultOf, withOrder } from '../normalize/push-down.ts'
+import { rowCost, sortCost } from '../paths/access-path.ts'
+import {
+  afterLimit,
+  limitOf,
+  type Planned,
+  type PreparedQuery,
+  planLimit,
+  planQuery,
+  planSort,
+  planTargets,
+  prepareQuery,
+  type QueryEstimate,
+  registerTypes,
+  sortKeys,
+} from '../plan-query.ts'
 import { PlanScope } from '../scope.ts'
 import { distinctRows } from './distinct.ts'
+import { firstRows, rowGoal } from './row-goals.ts'
 import { planCommonTables } from './with-plan.ts'
 
 type Leaf = SetOperation | { readonly kind: 'query'; readonly entry: number }
 
-/** The combined rows, in the registers of the query's 'result' entry. */
-export function planSetOperation(scope: PlanScope): { operator: Operator; rows: number } {
-  const top = scope.query.setOperation!
-  const planned = planNode(scope, top)
-  const result = scope.query.entries.findIndex((e) => e.kind === 'result')
-  planned.outputs.forEach((register, i) => {
-    const source = scope.source(result)
-    if (source.kind === 'registers') source.byColumn.set(i + 1, register)
+/** Plans the branch at an entry. */
+type BranchPlanner = (entry: number) => Planned
+
+/** @param taken the rows that the consumer is expected to take */
+export function prepareSetQuery(scope: PlanScope, taken: number | undefined): PreparedQuery {
+  const { query, builder } = scope
+  const top = query.setOperation!
+  const result = resultOf(scope)
+  const goal = knobs.limitPushdown && isUnionAll(top) ? rowGoal(scope, taken) : undefined
+  const merges = goal !== undefined && query.orderBy.length > 0
+  const branches = query.entries.map((entry) => {
+    if (entry.kind !== 'subquery') return undefined
+    const sorted =
+      merges && !hasVolatile(scope, entry.query) ? withOrder(result, entry.query, query.orderBy) : undefined
+    // With a limit of its own, a branch that must sort keeps only its first rows.
+    const limit = sorted?.limit || sorted?.offset ? undefined : sorted && firstRows(scope)
+    const branch = limit === undefined ? (sorted ?? entry.query) : { ...sorted!, limit }
+    const stops = limit === undefined && (sorted !== undefined || !merges)
+    return {
+      hasOrder: sorted !== undefined,
+      ...prepareQuery(builder, branch, scope, undefined, stops ? goal : undefined),
+    }
   })
-  return planned
+  const estimate = (): QueryEstimate => {
+    const parts = branches.flatMap((branch) => {
+      if (branch === undefined) return []
+      const own = branch.estimate()
+      return merges && !branch.hasOrder ? afterSort(own) : own
+    })
+    const sum = (of: (part: Estimate) => number): number => parts.reduce((total, part) => total + of(part), 0)
+    const all = sum(({ rows }) => rows)
+    const cost = sum((part) => part.cost) + all * rowCost * (isUnionAll(top) ? 0.25 : 1)
+    const startup = merges ? sum((part) => part.startup) : top.op === 'union' ? parts[0].startup : cost
+    const combined = { rows: top.op === 'union' ? all : parts[0].rows, startup, cost }
+    if (!merges && query.orderBy.length > 0) return { ...afterLimit(scope, afterSort(combined)), isSorted: false }
+    return { ...afterLimit(scope, combined), isSorted: !merges || parts.some(({ isSorted }) => isSorted) }
+  }
+  const build = (): Planned => {
+    const planBranch: BranchPlanner = (entry) => branches[entry]!.build()
+    const combined = merges ? undefined : planNode(scope, top, planBranch)
+    const outputs = combined?.outputs ?? top.columns.map(({ type }) => builder.allocate(typeOf(scope, type)))
+    const source = scope.source(result.entry)
+    if (source.kind === 'registers') for (const [i, register] of outputs.entries()) source.byColumn.set(i + 1, register)
+    let { operator, rows } = combined ?? planMerge(scope, outputs, branches)
+    if (!merges && query.orderBy.length > 0) operator = planSort(scope, operator, query.orderBy, limitOf(scope))
+    if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, query.orderBy)
+    return { ...planTargets(scope, operator, query.targets), rows }
+  }
+  return { estimate, build }
+}
+
+function afterSort({ rows, cost }: Estimate): QueryEstimate {
+  return { rows, startup: cost + sortCost(rows), cost: cost + sortCost(rows), isSorted: false }
+}
+
+/** UNION ALL in the order of ORDER BY. A branch that does not have that order is sorted. */
+function planMerge(
+  scope: PlanScope,
+  outputs: readonly number[],
+  branches: readonly ((PreparedQuery & { readonly hasOrder: boolean }) | undefined)[],
+): Pick<Planned, 'operator' | 'rows'> {
+  probe('limitPushdown')
+  const computations: Computation[] = []
+  const keys = sortKeys(scope, scope.query.orderBy, computations)
+  const limit = limitOf(scope)
+  let rows = 0
+  const parts = branches.flatMap((branch) => {
+    if (branch === undefined) return []
+    const planned = branch.build()
+    rows += planned.rows
+    const part =
+      computations.length === 0 ? copied(planned, outputs) : new Project(copied(planned, outputs), computations)
+    return branch.hasOrder ? part : new Sort(part, keys, registerTypes(scope), limit?.count, limit?.offset)
+  })
+  return { operator: new MergeAppend(parts, keys), rows }
 }
 
 /** Returns the types of an operation's columns, with the equality of their collations. */
@@ -42,16 +127,18 @@ function comparedTypes(scope: PlanScope, { columns }: SetOperation): Type[] {
   )
 }
 
-function planNode(scope: PlanScope, node: Leaf): Planned {
-  if (node.kind === 'query') {
-    const entry = scope.entry(node.entry)
-    if (entry.kind !== 'subquery') throw new Error('an operand is a query')
-    return planQuery(scope.builder, entry.query, scope)
-  }
+function planEntry(scope: PlanScope, index: number): Planned {
+  const entry = scope.entry(index)
+  if (entry.kind !== 'subquery') throw new Error('an operand is a query')
+  return planQuery(scope.builder, entry.query, scope)
+}
+
+function planNode(scope: PlanScope, node: Leaf, planBranch: BranchPlanner = (at) => planEntry(scope, at)): Planned {
+  if (node.kind === 'query') return planBranch(node.entry)
   if (node.op === 'union') {
     const types = node.all ? node.columns.map((c) => typeOf(scope, c.type)) : comparedTypes(scope, node)
     // A chain of the same kind is one append.
-    const parts = operands(node).map((n) => planNode(scope, n))
+    const parts = operands(node).map((n) => planNode(scope, n, planBranch))
     const outputs = types.map((t) => scope.builder.allocate(t))
     const appended = new Append(
       parts.map((p) => copied(p, outputs)),
@@ -73,9 +160,9 @@ function planNode(scope: PlanScope, node: Leaf): Planned {
     return planIntersection(
       scope,
       node,
-      operands(node).map((n) => planNode(scope, n)),
+      operands(node).map((n) => planNode(scope, n, planBranch)),
     )
-  const [first, ...others] = exceptions(node).map((n) => planNode(scope, n))
+  const [first, ...others] = exceptions(node).map((n) => planNode(scope, n, planBranch))
   return planCounted(scope, node, [first], others)
 }
 

@@ -1,4 +1,4 @@
-/** Window functions: one sort and one operator per window; results are read by the targets above. */
+/** Window functions: one operator per window, and a sort unless the rows have its order; results are read by the targets above. */
 
 import { DbError } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
@@ -10,45 +10,81 @@ import { WindowOperator } from '../../execute/operators/window.ts'
 import type { WindowFunction } from '../../execute/operators/window-calls.ts'
 import { constantExpression, type Expression } from '../../execute/vector/term.ts'
 import { aggregateCodeOf, windowOf } from '../../functions/registry.ts'
-import type { Expr, FrameBound, SortItem, WindowCall } from '../../query.ts'
+import type { Expr, FrameBound, Query, SortItem, Window, WindowCall } from '../../query.ts'
 import { equalityType, minMaxType } from '../expressions/collation.ts'
 import { callable, compile, computeBelow, typeOf } from '../expressions/compile.ts'
 import { userAggregate } from '../expressions/routine.ts'
+import { startsWith } from '../normalize/push-down.ts'
 import { computeOnce, planSort, sortKeys } from '../plan-query.ts'
 import { requireBuiltinExecute } from '../query-privileges.ts'
 import type { PlanScope } from '../scope.ts'
 
-export function planWindows(scope: PlanScope, input: Operator): Operator {
+/** Returns the different calls of window functions in the query. */
+export function windowCalls(query: Query): WindowCall[] {
   const calls = new Map<string, WindowCall>()
   const visit = (e: Expr): void => {
     if (e.kind === 'window') calls.set(exprKey(e), e)
     else forEachChild(e, visit)
   }
-  for (const t of scope.query.targets) visit(t.expr)
-  for (const o of scope.query.orderBy) visit(o.expr)
-  scope.query.distinct?.forEach(visit)
-  let operator = input
-  scope.query.windows.forEach((_, index) => {
-    const own = [...calls.values()].filter((c) => c.window === index)
-    if (own.length > 0) operator = planWindow(scope, operator, index, own)
-  })
-  return operator
+  for (const t of query.targets) visit(t.expr)
+  for (const o of query.orderBy) visit(o.expr)
+  query.distinct?.forEach(visit)
+  return [...calls.values()]
 }
 
-function planWindow(scope: PlanScope, input: Operator, index: number, calls: readonly WindowCall[]): Operator {
-  const window = scope.query.windows[index]
+export function windowOrder({ partitionBy, orderBy }: Window): SortItem[] {
+  return [...partitionBy.map((expr) => ({ expr, descending: false, nullsFirst: false })), ...orderBy]
+}
+
+/** Whether the calls only number the rows. An invalid offset is an error, even where no function looks at the frame. */
+export function isRanking(scope: PlanScope, { frame }: Window, calls: readonly WindowCall[]): boolean {
+  const hasOffset = frame.start.offset !== undefined || frame.end.offset !== undefined
+  return !hasOffset && calls.every((call) => rankingKind(scope, call) >= 0)
+}
+
+function rankingKind(scope: PlanScope, { aggregate, func }: WindowCall): number {
+  return aggregate ? -1 : rankingFunctions.indexOf(functionRow(scope.builder.context, func)!.name)
+}
+
+/**
+ * Returns the operator, and the order of its rows.
+ * @param order that of the input
+ */
+export function planWindows(
+  scope: PlanScope,
+  input: Operator,
+  order: readonly SortItem[],
+): { operator: Operator; order: readonly SortItem[] } {
+  const calls = windowCalls(scope.query)
+  let planned = { operator: input, order }
+  for (const [index, window] of scope.query.windows.entries()) {
+    const own = calls.filter((call) => call.window === index)
+    const keys = windowOrder(window)
+    const isSorted = startsWith(planned.order, keys)
+    if (own.length > 0)
+      planned = {
+        operator: planWindow(scope, planned.operator, window, own, isSorted),
+        order: isSorted ? planned.order : keys,
+      }
+  }
+  return planned
+}
+
+function planWindow(
+  scope: PlanScope,
+  input: Operator,
+  window: Window,
+  calls: readonly WindowCall[],
+  isSorted: boolean,
+): Operator {
   const computations: Computation[] = []
   const partition = window.partitionBy.map((e) => ({
     register: computeOnce(scope, e, computations),
     type: equalityType(scope, e),
   }))
   const order = sortKeys(scope, window.orderBy, computations)
-  const sortBy: SortItem[] = [
-    ...window.partitionBy.map((expr) => ({ expr, descending: false, nullsFirst: false })),
-    ...window.orderBy,
-  ]
   let operator = computations.length === 0 ? input : new Project(input, computations)
-  if (sortBy.length > 0) operator = planSort(scope, operator, sortBy, undefined)
+  if (!isSorted) operator = planSort(scope, operator, windowOrder(window), undefined)
   const offsetUses = new Set<number>()
   const offset = (b: FrameBound): Eval | undefined => {
     if (b.offset === undefined) return undefined
@@ -67,12 +103,8 @@ function planWindow(scope: PlanScope, input: Operator, index: number, calls: rea
   calls.forEach((c, i) => {
     scope.substitute(c, functions[i].output)
   })
-  const kinds = calls.map((c) =>
-    c.aggregate ? -1 : rankingFunctions.indexOf(functionRow(scope.builder.context, c.func)!.name),
-  )
-  // An invalid offset is an error, even where no function looks at the frame.
-  if (!kinds.includes(-1) && window.frame.start.offset === undefined && window.frame.end.offset === undefined) {
-    const ranks = kinds.map((kind, i) => ({ kind, output: functions[i].output }))
+  if (isRanking(scope, window, calls)) {
+    const ranks = calls.map((call, i) => ({ kind: rankingKind(scope, call), output: functions[i].output }))
     return new Ranking(operator, partition, order, ranks, scope.builder.isOrderVisible)
   }
   return new WindowOperator(operator, {

@@ -13,6 +13,7 @@ import { Modify } from '../../execute/modify/modify.ts'
 import { Append, Filter, Limit, LimitWithTies, NoRows } from '../../execute/operators/basic.ts'
 import { RecursiveUnion } from '../../execute/operators/cte.ts'
 import { HashDistinct, Unique } from '../../execute/operators/distinct.ts'
+import { MergeAppend } from '../../execute/operators/merge-append.ts'
 import { Ranking } from '../../execute/operators/ranking.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { WindowOperator } from '../../execute/operators/window.ts'
@@ -41,7 +42,7 @@ export function planEstimate(root: Operator, { subplans }: Pick<PlanBuilder, 'su
 function estimatorOf(operator: Operator): Estimator {
   if (operator instanceof Sort) return sorted
   if (operator instanceof NoRows) return () => ({ rows: 0, startup: 0, cost: 0 })
-  if (operator instanceof Append) return appended
+  if (operator instanceof Append || operator instanceof MergeAppend) return appended
   if (operator instanceof RecursiveUnion) return recursive
   if (operator instanceof WindowOperator || operator instanceof Ranking)
     return (input) => ({ ...input, cost: input.cost + input.rows * rowCost })

@@ -58,7 +58,7 @@ import { inlinedCall } from './inline.ts'
 import { jsonItem } from './json-item.ts'
 import { compileRoutine } from './routine.ts'
 import { noteSettingChanges } from './setting-changes.ts'
-import { isSteady, oncePerExecution } from './steady.ts'
+import { hasSteadyParts, isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
 import { versionColumn, wholeKeyCtid } from './system-columns.ts'
 import { type PairTest, userOperatorSublink, userOperatorTest } from './user-operator.ts'
@@ -101,6 +101,8 @@ export class Collector {
   /** Some subquery stands where only a closure can reach it. */
   hidesSubquery = false
   operations = 0
+  /** The expression selects rows. PostgreSQL does not say how often it calls a stable function there. */
+  isCondition = false
   journal: Journal | undefined
 
   /** For what has effects, or may give another value the next time. */
@@ -111,8 +113,9 @@ export class Collector {
   }
 }
 
-export function compile(scope: PlanScope, expr: Expr): Compiled {
+export function compile(scope: PlanScope, expr: Expr, isCondition = false): Compiled {
   const c = new Collector()
+  c.isCondition = isCondition
   const node = build(scope, expr, c)
   const term =
     c.suspends || c.volatile || c.hidesSubquery || c.operations > knobs.maxVectorOperations ? undefined : node
@@ -522,7 +525,9 @@ export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector
     row.volatility === 'v' ? { ...node, eval: volatileCall(scope, expr, row.name, node.eval), emit: undefined } : node
   if (routine !== undefined) {
     c.suspends = true
-    return c.once(guarded(routineCall(row, routine, args)))
+    const call = routineCall(row, routine, args)
+    const isSame = c.isCondition && row.volatility !== 'v' && hasSteadyParts(scope, args)
+    return c.once(isSame ? oncePerExecution(scope, call, true) : guarded(call))
   }
   const fixed = expr.args.map((a) => isFixed(scope, a))
   const node = callNode(row, code, args, fixed)

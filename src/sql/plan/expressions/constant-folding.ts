@@ -93,13 +93,13 @@ const sameText = new Set(['B', 'N', 'S', 'U', 'V'])
 
 /** Has what is fixed of the query's own expressions computed when an execution starts. */
 export function foldQuery(scope: PlanScope): void {
-  const { query, builder } = scope
+  const { written: query, builder } = scope
   const seen = new Set<Expr>()
   forEachQueryExpr(query, (expr) => {
     if (seen.has(expr) || !mayRaise(scope, expr)) return
     seen.add(expr)
     // The one row there is computes it anyway.
-    if (query.entries.length === 0 && query.where === undefined && isFixed(scope, expr)) return
+    if (query === scope.query && query.entries.length === 0 && query.where === undefined && isFixed(scope, expr)) return
     const { raises, value } = aheadOf(scope, expr)
     if (raises) builder.resets.push(value)
   })

@@ -5,8 +5,18 @@
  * Not here: functions in PL/pgSQL, and those in SQL that run other commands than queries (plpgsql/procedures.ts).
  */
 
-import { DbError, END, ROW, requireOrderingThread, type Step, unreachable, WAIT, YIELD } from '../../../base/index.ts'
-import { rowExclusive } from '../../../transaction/index.ts'
+import {
+  DbError,
+  END,
+  ROW,
+  requireOrderingThread,
+  type Step,
+  unlessDbError,
+  unreachable,
+  WAIT,
+  YIELD,
+} from '../../../base/index.ts'
+import { accessShare, rowExclusive } from '../../../transaction/index.ts'
 import { functionRow, settlePolymorphic } from '../../bind/calls.ts'
 import { baseType, canCoerce, coerce, isPolymorphic } from '../../bind/coerce.ts'
 import { type BindContext, ParameterTypes } from '../../bind/context.ts'
@@ -37,6 +47,7 @@ import { lockList, type Plan } from '../plan.ts'
 import { planQuery } from '../plan-query.ts'
 import { checkRights, requireExecute } from '../query-privileges.ts'
 import { PlanBuilder, type PlanScope } from '../scope.ts'
+import { withVirtualValues } from '../virtual-columns.ts'
 import { callable } from './compile.ts'
 import { mayHaveEffects } from './volatility.ts'
 
@@ -209,10 +220,11 @@ function planStatement(
   const builder = new PlanBuilder(context, (outer.borrower?.source ?? outer).tables, outer.rows)
   builder.borrower = outer.borrower
   builder.runsWhole = true
+  const { locks, prunable, functionBodies } = bounded(context, () => lockList(query, context.names.catalog, context))
+  builder.functionBodies = functionBodies
   const planned = planQuery(builder, query, undefined)
   builder.complete(planned.operator, planned.outputs)
   const targets = query.modify === undefined ? query.targets.filter((t) => !t.junk) : (query.modify.returning ?? [])
-  const { locks, prunable } = bounded(context, () => lockList(query, context.names.catalog))
   // A query may change rows in WITH.
   const written = locks.find((l) => l.mode === rowExclusive)
   const relation = query.modify?.relation ?? (written && Number(written.key))
@@ -262,12 +274,12 @@ function returning(context: BindContext, f: FunctionDescriptor, query: Query, re
 }
 
 /** Types of the columns a body must deliver: the OUT columns, the row type's, or the one result. */
-function resultTypes(scope: PlanScope, f: FunctionDescriptor): OutputType[] {
+function resultTypes(context: BindContext, f: FunctionDescriptor): OutputType[] {
   const outs = f.args.filter((a) => a.mode === 'o' || a.mode === 'b' || a.mode === 't')
   if (outs.length > 0) return outs.map(({ type }) => ({ type, typmod: -1 }))
-  const type = scope.builder.context.types.types.type(f.result)
+  const type = context.types.types.type(f.result)
   if (type.kind === 'c') {
-    return liveColumns(scope.builder.context.names.catalog.relationOf(type.relation).columns)
+    return liveColumns(context.names.catalog.relationOf(type.relation).columns)
   }
   return [{ type: f.result, typmod: -1 }]
 }
@@ -452,20 +464,32 @@ export function bodyExpression(scope: PlanScope, declared: FunctionDescriptor, c
   )
   if (f.result === voidOid || f.result === recordOid || isRow(scope, f) || inputsOf(f).length !== call.args.length)
     return undefined
-  try {
+  const query = onlyQuery(context, f)
+  return query && isOneExpression(query) ? query.targets[0].expr : undefined
+}
+
+/** Returns the body of a set-returning SQL function that is one SELECT without effects, and runs on its caller's terms. */
+export function tableFunctionBody(context: BindContext, func: number): Query | undefined {
+  const { catalog, rights } = context.names
+  const f = catalog.function(func)
+  // A live query follows what a routine reads at run time.
+  if (f?.language !== 'sql' || f.volatility === 'v' || f.strict || termsOf(f) || context.reads) return undefined
+  const query = [f.result, ...f.args.map(({ type }) => type)].some(isPolymorphic) ? undefined : onlyQuery(context, f)
+  if (query === undefined || lockList(query, catalog).locks.some(({ mode }) => mode !== accessShare)) return undefined
+  return unlessDbError(() => {
+    checkRights(rights, query)
+    return withVirtualValues(catalog, query)
+  })
+}
+
+/** Returns a function's only statement, if that is a SELECT. Its errors are raised when the function is called. */
+function onlyQuery(context: BindContext, f: FunctionDescriptor): Query | undefined {
+  return unlessDbError(() => {
     if (isProcedural(f) || (f.sqlBody?.statements ?? bodyOf(f)).length !== 1) return undefined
     const own = bodyContext(context, context.names.catalog, f)
     const bound = f.sqlBody?.statements[0] ?? bindStatement({ ...own, dependencies: [] }, bodyOf(f)[0])
-    return isOneExpression(bound) ? onlyExpression(returning(own, f, bound, resultTypes(scope, f))) : undefined
-  } catch (error) {
-    // It is raised if the function is called.
-    if (error instanceof DbError) return undefined
-    throw error
-  }
-}
-
-function onlyExpression(query: Query): Expr | undefined {
-  return isOneExpression(query) ? query.targets[0].expr : undefined
+    return bound.command === 'select' ? returning(own, f, bound, resultTypes(context, f)) : undefined
+  })
 }
 
 /** Whether a query is SELECT with one expression, no subquery and no other clause. */
@@ -479,7 +503,7 @@ export function isOneExpression(query: Query): boolean {
   )
 }
 
-function noteRoutine({ builder }: PlanScope, f: FunctionDescriptor): void {
+export function noteRoutine({ builder }: PlanScope, f: FunctionDescriptor): void {
   if (!builder.context.isMoved) requireOrderingThread()
   builder.calls.routines++
   if (mayHaveEffects(f.body)) builder.calls.effects++
@@ -502,7 +526,7 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
   if (isProcedural(f)) return procedural(f)
   if (f.language !== 'sql')
     throw new DbError('feature_not_supported', `functions in language ${f.language} are not supported`)
-  const types = columns ?? resultTypes(scope, f)
+  const types = columns ?? resultTypes(scope.builder.context, f)
   const body = new Body(scope, f, types)
   const composite = types.length > 1 || isRow(scope, f)
   const site = {}
@@ -576,7 +600,7 @@ function setCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly Outp
   if (f.language !== 'sql')
     throw new DbError('feature_not_supported', `functions in language ${f.language} are not supported`)
   const givesRows = isRow(scope, f)
-  const body = new Body(scope, f, columns ?? resultTypes(scope, f))
+  const body = new Body(scope, f, columns ?? resultTypes(scope.builder.context, f))
   const site = {}
   const rowOf = (s: Statement, inner: Execution): Value => {
     const composite = s.outputs.length > 1 || columns !== undefined || givesRows

@@ -1,6 +1,6 @@
 /**
  * Subexpressions that do not depend on the row are computed once in an execution: `to_tsquery($1)`, `now() - $2`. They are
- * made of parameters and constants by built-in functions that are immutable or stable.
+ * made of parameters and constants by built-in functions that are immutable or stable. In a condition, a user's may be too.
  */
 import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
@@ -10,11 +10,15 @@ import type { PlanScope } from '../scope.ts'
 import type { Node } from './compile.ts'
 import { isFixed, isImmutable, withCaseValue } from './constant-folding.ts'
 
-export function isSteady(scope: PlanScope, expr: Expr, parts: readonly Node[]): boolean {
+export function hasSteadyParts(scope: PlanScope, parts: readonly Node[]): boolean {
   if (!knobs.steadyExpressions) return false
   // Without FROM there is one row, and PL/pgSQL evaluates such expressions again with other parameters.
   if (!scope.builder.runsWhole || (scope.query.entries.length === 0 && scope.parent === undefined)) return false
-  if (!parts.every((part) => part.steady || part.constant !== undefined)) return false
+  return parts.every((part) => part.steady || part.constant !== undefined)
+}
+
+export function isSteady(scope: PlanScope, expr: Expr, parts: readonly Node[]): boolean {
+  if (!hasSteadyParts(scope, parts)) return false
   if (expr.kind === 'arraycoerce') {
     const type = scope.builder.context.types.types.type(expr.arg.type).element
     return type !== 0 && isFixed(scope, withCaseValue(expr.each, { kind: 'param', number: 1, type, typmod: -1 }))

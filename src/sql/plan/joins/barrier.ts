@@ -7,9 +7,10 @@
  * Not here: what policies ask (row-security.ts).
  */
 
+import { functionRow } from '../../bind/calls.ts'
 import { spend } from '../../bind/effort.ts'
 import { everyChild } from '../../bind/scope.ts'
-import { familiesOf } from '../../functions/registry.ts'
+import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { selectivity } from '../cost/estimate.ts'
@@ -32,7 +33,6 @@ export function addBarrier(problem: Problem, fill: (inner: Problem) => void): vo
     const usable = conditions.filter((c) => subset(c.rels, known))
     const early = usable.filter((c) => !c.volatile && isDiscreet(c.scope, c.expr, rels))
     const late = usable.filter((c) => !early.includes(c))
-    inner.testsLater = problem.testsLater || late.length > 0
     const path = problemPath(inner, early, available, order)
     if (late.length === 0) return [path]
     const rows = late.reduce((n, c) => n * selectivity(c), path.rows)
@@ -49,14 +49,25 @@ export function isDiscreet(scope: PlanScope, e: Expr, hidden: ReadonlySet<Rel>):
     if (source?.kind !== 'inlined') return true
     if (e.column > 0) return isDiscreet(source.scope, source.exprs[e.column - 1], hidden)
   }
-  if (!isQuiet(e)) return ![...relsOf(scope, e)].some((r) => hidden.has(r))
+  if (!isQuiet(scope, e)) return ![...relsOf(scope, e)].some((r) => hidden.has(r))
   return everyChild(e, (child) => isDiscreet(scope, child, hidden))
 }
 
-const quiet = new Set(['and', 'or', 'not', 'isnull', 'booltest'])
+const quiet = new Set(['and', 'or', 'not', 'isnull', 'booltest', 'case', 'coalesce', 'collate'])
 
-function isQuiet(e: Expr): boolean {
-  if (e.kind === 'func' || e.kind === 'anyall') return familiesOf(e.operator ?? 0).some((f) => f.method === 403)
+const widenings = /^(int48|int28|i2toi4)$/
+
+/** Whether it is a comparison of a built-in B-tree family, or the negation of one. */
+function isComparison(operator = 0): boolean {
+  const negator = operatorByOid(operator)?.negator ?? 0
+  return [operator, negator].some((oid) => familiesOf(oid).some(({ method }) => method === 403))
+}
+
+function isQuiet(scope: PlanScope, e: Expr): boolean {
+  if (e.kind === 'func' && e.operator === undefined)
+    return e.func < firstUserOid && widenings.test(functionRow(scope.builder.context, e.func)!.source)
+  if (e.kind === 'func' || e.kind === 'anyall') return isComparison(e.operator)
+  if (e.kind === 'rowcompare') return e.operators.every((operator) => isComparison(operator))
   if (e.kind === 'distinct') return e.operator < firstUserOid
   if (e.kind === 'relabel') return e.coerce === undefined || e.typmod < 0
   return e.kind === 'array' ? !e.nested : quiet.has(e.kind)

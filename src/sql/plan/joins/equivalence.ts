@@ -7,12 +7,12 @@
 import { knobs, probe } from '../../../base/index.ts'
 import { mapChildren } from '../../bind/scope.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
-import type { Entry, Expr, Func } from '../../query.ts'
+import type { Expr, Func } from '../../query.ts'
 import { icuCollationOf } from '../expressions/collation.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { bare, equal } from '../paths/key-bounds.ts'
-import { PlanScope } from '../scope.ts'
-import { type Condition, condition, getRel, type Rel, subset } from './rel.ts'
+import type { PlanScope } from '../scope.ts'
+import { type Condition, condition, getRel, type Rel, relsOf, subset } from './rel.ts'
 
 interface Member {
   /** Identifies the column, whichever scope names it. */
@@ -108,41 +108,32 @@ function classesOf(equalities: readonly Equality[]): Set<Equality[]> {
   return new Set(byMember.values())
 }
 
-/** If a member equals a constant or a parameter, returns the same condition for the members that lack one. */
+/** If a member equals a value that is the same for all rows, returns the same condition for the members that lack one. */
 function constantFilters(members: readonly Member[], conditions: readonly Condition[]): Condition[] | undefined {
   const fixed = conditions.flatMap((c) => {
     if (c.rels.size !== 1 || !isEquality(c)) return []
     const { args } = c.expr as Func
-    const side = args[1 - args.findIndex((e) => isFixed(c.scope, e))]
+    const side = args[1 - args.findIndex((e) => relsOf(c.scope, e).size === 0)]
     const id = side && memberOf(c.scope, side)?.id
-    return members.some((m) => m.id === id) ? [{ id, side, expr: c.expr }] : []
+    return members.some((m) => m.id === id) ? [{ id, side, scope: c.scope, expr: c.expr }] : []
   })
   if (fixed.length === 0) return undefined
-  const [{ side, expr }] = fixed
+  const [{ side, scope, expr }] = fixed
   return members
     .filter((m) => !fixed.some(({ id }) => id === m.id))
     .map((m) =>
       condition(
         m.scope,
-        mapChildren(expr, (e) => (e === side ? m.expr : e)),
+        mapChildren(expr, (e) => (e === side ? m.expr : seenFrom(m.scope, scope, e))),
       ),
     )
 }
 
 function equate(template: Func, a: Member, b: Member): Condition {
-  if (a.scope === b.scope) return condition(a.scope, { ...template, args: [a.expr, b.expr] })
-  // The members come from different flattened subqueries. A scope of two such subqueries can name both.
-  const members = [a, b]
-  const entries = members.map(({ scope, expr }): Entry => {
-    const target = { expr, name: 'member', junk: false }
-    const query = { ...scope.query, targets: [target] }
-    const columns = [{ name: target.name, type: expr.type, typmod: expr.typmod }]
-    return { kind: 'subquery', query, lateral: false, alias: 'member', explicitAlias: false, columns }
-  })
-  const scope = new PlanScope(a.scope.builder, { ...a.scope.query, entries }, a.scope, a.scope.problem)
-  const args = members.map((m, entry): Expr => {
-    scope.sources[entry] = { kind: 'inlined', scope: m.scope, exprs: [m.expr] }
-    return { kind: 'var', up: 0, entry, column: 1, type: m.expr.type, typmod: m.expr.typmod }
-  })
-  return condition(scope, { ...template, args })
+  return condition(a.scope, { ...template, args: [a.expr, seenFrom(a.scope, b.scope, b.expr)] })
+}
+
+/** The members of a class may come from different merged subqueries. */
+function seenFrom(scope: PlanScope, owner: PlanScope, expr: Expr): Expr {
+  return scope === owner || isFixed(owner, expr) ? expr : scope.borrow(owner, expr)
 }

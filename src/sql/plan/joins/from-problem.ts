@@ -5,9 +5,10 @@
 
 import { DbError, knobs } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
+import { outputsOf } from '../../bind/collation.ts'
 import { spend } from '../../bind/effort.ts'
 import { someInQuery } from '../../bind/expression-walk.ts'
-import { conjuncts, forEachChild, mapVars, raise, repeated, rowKey } from '../../bind/scope.ts'
+import { conjuncts, raise, repeated, rowKey } from '../../bind/scope.ts'
 import { isBarrier } from '../../bind/view-target.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import type { Rights } from '../../catalog/privileges.ts'
@@ -16,31 +17,31 @@ import { TransitionScan } from '../../execute/constraints/transition-tables.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { allOf, Journal } from '../../execute/journal.ts'
 import { Filter, ValuesScan } from '../../execute/operators/basic.ts'
-import { LateRegisters, Rename } from '../../execute/operators/rename.ts'
+import { LateRegisters } from '../../execute/operators/rename.ts'
 import { sampling } from '../../execute/scan/sample.ts'
 import { FunctionScan, type TableFunction } from '../../execute/scan/sources.ts'
 import { setCodeOf } from '../../functions/registry.ts'
 import type { Entry, EntryColumn, Expr, FromNode, Query, Sample } from '../../query.ts'
-import { boolOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import { volatileCall } from '../cluster-planning.ts'
-import { isCorrelated, isCorrelatedCte } from '../correlation.ts'
+import { isCorrelatedCte } from '../correlation.ts'
 import { selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
-import { commonSize, type QuerySize, querySize } from '../cost/query-size.ts'
+import { commonSize, type QuerySize } from '../cost/query-size.ts'
 import { callCaseRules, rejectingCode, withInputCollation } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
 import { checkingDomains } from '../expressions/compile-call.ts'
 import { setRoutine } from '../expressions/routine.ts'
 import { noteSettingChanges } from '../expressions/setting-changes.ts'
-import { acts, hasVolatile } from '../expressions/volatility.ts'
-import type { NearestFirst } from '../index-planner.ts'
+import { acts } from '../expressions/volatility.ts'
 import { withLocks } from '../modify/row-locks.ts'
-import { planSubquery } from '../modify/write-subquery.ts'
-import { expectCount, withoutDecided } from '../parameter-values.ts'
+import { dropUnusedWindows } from '../normalize/clauses.ts'
+import { normalCondition } from '../normalize/conditions.ts'
+import { normalize } from '../normalize/normalize.ts'
+import { nonNullColumns } from '../normalize/outer-joins.ts'
+import { expectCount } from '../parameter-values.ts'
 import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
-import { bare, strictOperands } from '../paths/key-bounds.ts'
 import { listLookup, membershipList } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
 import { membersOf } from '../paths/members.ts'
@@ -52,13 +53,13 @@ import { PlanScope } from '../scope.ts'
 import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
 import { expansionOf, viewQuery } from '../view.ts'
-import { addBarrier, isDiscreet } from './barrier.ts'
+import { addBarrier } from './barrier.ts'
 import { hashKeys, joinWays, lookupJoin } from './join-methods.ts'
 import { type Item, isOneTable, joinAll, joinInOrder } from './join-order.ts'
-import { factoredConjuncts } from './or-conditions.ts'
-import { pushDown } from './push-down.ts'
+import { type Alternative, alternative } from './key-join.ts'
 import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
+import { subqueryPaths } from './subquery-paths.ts'
 import { systemPaths } from './system-paths.ts'
 
 export interface Problem {
@@ -66,74 +67,61 @@ export interface Problem {
   readonly conditions: Condition[]
   /** Conditions that become joins of what the items give; undefined where none can follow: they are tested row by row. */
   readonly semi: SemiJoin[] | undefined
-  /** Rows that an item gives are tested once more: nobody knows how many are needed. */
-  testsLater: boolean
+  /** Other ways to test its subqueries, which start from the subquery's rows. */
+  readonly alternatives: Alternative[]
 }
 
 let nextRel = 0
 
 export function emptyProblem(semi?: SemiJoin[]): Problem {
-  return { items: [], conditions: [], semi, testsLater: false }
+  return { items: [], conditions: [], semi, alternatives: [] }
 }
 
-/** Adds a query's WHERE clause to the problem. */
+/** Adds a normalized condition of WHERE to the problem. */
 export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undefined): void {
-  for (const written of conjuncts(where).flatMap((e) => factoredConjuncts(scope, withoutDecided(scope, e)))) {
-    const c = membershipList(scope, written)?.expr ?? written
-    const lookup = problem.semi && listLookup(scope, c)
-    const join = problem.semi && extractSemiJoins(scope, c)
-    if (join !== undefined) problem.semi!.push({ ...join, lookup })
-    // IN reads all of its sub-query anyway.
-    else
-      problem.conditions.push(
-        (c.kind === 'sublink' && c.link === 'any' && c.left!.length === 1 && lookup) || condition(scope, c),
-      )
+  for (const written of conjuncts(where)) {
+    const expr = membershipList(scope, written)?.expr ?? written
+    const c = condition(scope, expr)
+    const join = c.hasSublink ? problem.semi && extractSemiJoins(scope, expr) : undefined
+    const lookup = c.hasSublink ? problem.semi && listLookup(scope, expr) : undefined
+    // IN reads all of its subquery anyway.
+    const isListed = lookup !== undefined && join === undefined && expr.kind === 'sublink' && expr.link === 'any'
+    if (join !== undefined) problem.semi!.push(join)
+    else problem.conditions.push(isListed ? lookup : c)
+    if (c.hasSublink && problem.semi && !isListed) problem.alternatives.push(alternative(c, join, lookup))
   }
 }
 
-/** Adds a FROM tree to the problem. `nullable`: under the null-extended side of an outer join. `above`: what its rows have to pass. */
-export function addFrom(
-  problem: Problem,
-  scope: PlanScope,
-  node: FromNode,
-  nullable: boolean,
-  nearest?: NearestFirst,
-  above = conjuncts(scope.query.where),
-): void {
-  if (node.kind === 'entry') {
-    addEntry(problem, scope, node.entry, nullable, nearest)
-    return
+/** Adds a FROM tree to the problem. `nullable`: under the null-extended side of an outer join. */
+export function addFrom(problem: Problem, scope: PlanScope, node: FromNode, nullable: boolean): void {
+  if (node.kind === 'entry') addEntry(problem, scope, node.entry, nullable)
+  else if (node.join !== 'inner') problem.items.push(outerJoin(scope, node, nullable))
+  else {
+    for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable)
+    for (const c of conjuncts(node.on)) problem.conditions.push(condition(scope, c))
   }
-  const join = joinInEffect(scope, node, above)
-  if (join === 'inner') {
-    const all = [...above, ...conjuncts(node.on)]
-    for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable, undefined, all)
-    for (const c of factoredConjuncts(scope, node.on)) problem.conditions.push(condition(scope, c))
-    return
-  }
-  problem.items.push(outerJoin(scope, { ...node, join }, nullable))
 }
 
-function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean, nearest?: NearestFirst): void {
+function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: boolean): void {
   const entry = scope.entry(index)
   // An inlined subquery has no presence column, which MERGE reads of its source.
   const opens = (query: Query) =>
     openable(query, nullable) && !(nullable && (scope.query.command === 'merge' || readsRow(scope.query, index, 0)))
   const addQuery = (whole: Query, reader: Rights | undefined, barrier = false): void => {
     const read = withoutUnread(scope, index, whole)
-    const query = withLocks(scope, index, read)
-    const plain = opens(read)
+    const query = entry.kind === 'cte' ? read : withLocks(scope, index, read)
+    const parent = entry.kind === 'cte' ? scope.outer(entry.up) : scope
+    const inner = new PlanScope(scope.builder, query, parent, scope.problem, reader)
+    inner.nonNullOutputs = () => nonNullColumns(scope, index).map((column) => outputsOf(query)[column - 1].expr)
+    const plain = opens(dropUnusedWindows(inner, read) ?? read)
     if (plain && !keepsOrder(scope, index, query) && !query.targets.some((t) => acts(scope, t.expr))) {
-      const open = (into: Problem) => openUp(into, scope, index, query, nullable, scope, reader)
+      const open = (into: Problem) => openUp(into, scope, index, inner, nullable)
       return barrier ? addBarrier(problem, open) : open(problem)
     }
-    // Rows that nobody has asked for are not to be locked.
-    const narrows = plain || (query.marks.length > 0 && !nullable && opens({ ...query, ctes: [], marks: [] }))
-    problem.items.push(
-      leaf(scope, index, (rel) =>
-        subqueryPaths(rel, narrows ? narrowed(rel, query, barrier) : query, reader, !narrows && !barrier),
-      ),
-    )
+    if (entry.kind === 'cte' && parent.reader !== scope.reader)
+      return void problem.items.push(leaf(scope, index, (rel) => ctePaths(rel, entry)))
+    const own = entry.kind === 'cte' ? raise(query, entry.up, 1) : query
+    problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, own, reader, barrier)))
   }
   if (entry.kind === 'subquery') return addQuery(entry.query, readerOf(scope, entry))
   if (entry.kind === 'relation') {
@@ -163,21 +151,14 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
         `materialized view "${table.name}" has not been populated`,
         { hint: 'Use the REFRESH MATERIALIZED VIEW command.' },
       )
-    addTable(problem, scope, index, table, hidingConditions(scope, index, table), nearest)
+    addTable(problem, scope, index, table, hidingConditions(scope, index, table))
     const live = tablePlanners.of(table).visibleRows?.(table, index, scope.builder)
     if (live !== undefined) scope.policies.push(live)
     return addWhere(problem, scope, live)
   }
-  const common = entry.kind === 'cte' ? commonTable(scope, entry.name, entry.up) : undefined
-  if (common?.inline !== undefined && opens(common.inline) && !keepsOrder(scope, index, common.inline)) {
-    openUp(problem, scope, index, common.inline, nullable, common.owner)
-    return
-  }
-  if (common?.inline !== undefined && entry.kind === 'cte' && common.owner.reader === scope.reader) {
-    const query = raise(common.inline, entry.up, 1)
-    problem.items.push(leaf(scope, index, (rel) => subqueryPaths(rel, query, undefined, true)))
-    return
-  }
+  const common =
+    entry.kind === 'cte' ? scope.outer(entry.up).commonTables.find((c) => c.name === entry.name) : undefined
+  if (common?.inline !== undefined) return addQuery(common.inline, undefined)
   problem.items.push(leaf(scope, index, (rel) => entryPaths(rel, entry)))
 }
 
@@ -188,12 +169,11 @@ function addTable(
   index: number,
   table: RelationDescriptor,
   hiding: readonly Expr[][],
-  nearest: NearestFirst | undefined,
 ): void {
   if (hiding.length > 0)
     return addBarrier(problem, (inner) => {
-      addTable(inner, scope, index, table, hiding.slice(0, -1), nearest)
-      for (const test of hiding.at(-1)!) addWhere(inner, scope, test)
+      addTable(inner, scope, index, table, hiding.slice(0, -1))
+      for (const test of hiding.at(-1)!) addWhere(inner, scope, normalCondition(scope, test))
     })
   const { sample } = scope.entry(index) as Entry & { kind: 'relation' }
   const members = membersOf(scope, index)
@@ -205,11 +185,8 @@ function addTable(
         inputs.shufflePath(rel, members?.map(({ access }) => access.descriptor) ?? [table], usable, available.size > 0),
       ]
     }
-    const counts = order !== undefined && !(problem.testsLater || sample)
-    if (members !== undefined) return memberPaths(rel, table, members, conditions, available)
-    return tablePlanners
-      .of(table)
-      .paths({ rel, table, conditions, available, order, nearest: counts ? nearest : undefined })
+    if (members !== undefined) return memberPaths(rel, table, members, conditions, available, order)
+    return tablePlanners.of(table).paths({ rel, table, conditions, available, order })
   }
   const item = leaf(scope, index, (rel) => {
     const paths = make(rel)
@@ -254,7 +231,7 @@ function hidingConditions(scope: PlanScope, index: number, table: RelationDescri
 
 type MakePaths = (rel: Rel) => Item['paths']
 
-function leaf(scope: PlanScope, index: number, make: MakePaths): Item {
+export function leaf(scope: PlanScope, index: number, make: MakePaths): Item {
   spend(300)
   const rel = new Rel(scope, index, nextRel++)
   setRel(scope, index, rel)
@@ -286,27 +263,6 @@ function keepsOrder({ query }: PlanScope, index: number, inner: Query): boolean 
   return query.orderBy.length === 0 || query.hasAggregates || query.groupBy.length > 0 || query.windows.length > 0
 }
 
-/** The query with what is asked of its rows asked where they are read, too, before they are sorted or computed. */
-function narrowed(rel: Rel, query: Query, barrier: boolean): Query {
-  const { scope, entry: index } = rel
-  const outputs = query.targets.filter((t) => !t.junk)
-  const asked = conjuncts(scope.query.where).flatMap((expr) => {
-    let plain = !scope.isVolatile(expr)
-    const visit = (e: Expr): void => {
-      if (e.kind === 'sublink' || e.kind === 'agg') plain = false
-      else if (e.kind === 'var')
-        plain &&= e.up === 0 && e.entry === index && e.column > 0 && !acts(scope, outputs[e.column - 1].expr)
-      else forEachChild(e, visit)
-    }
-    visit(expr)
-    if (barrier) plain &&= isDiscreet(scope, expr, new Set([rel]))
-    return plain ? [mapVars(expr, (v) => outputs[v.column - 1].expr)] : []
-  })
-  if (asked.length === 0) return query
-  const args = [...conjuncts(query.where), ...asked]
-  return { ...query, where: args.length === 1 ? args[0] : { kind: 'and', args, type: boolOid, typmod: -1 } }
-}
-
 /** Whether an entry's row is read as a whole: under an outer join it is NULL then, not a row of NULLs. */
 function readsRow(query: Query, entry: number, up: number): boolean {
   return someInQuery(query, (e, depth) => e.kind === 'var' && e.column === 0 && e.entry === entry && e.up === depth, up)
@@ -332,37 +288,14 @@ function openable(query: Query, nullable: boolean): boolean {
   return !(nullable && query.targets.some((t) => t.expr.kind === 'var' && t.expr.up > 0))
 }
 
-function openUp(
-  problem: Problem,
-  scope: PlanScope,
-  index: number,
-  query: Query,
-  nullable: boolean,
-  parent: PlanScope = scope,
-  reader: Rights = parent.reader,
-): void {
-  const inner = new PlanScope(scope.builder, query, parent, scope.problem, reader)
-  scope.sources[index] = {
-    kind: 'inlined',
-    scope: inner,
-    exprs: query.targets.filter((t) => !t.junk).map((t) => t.expr),
-  }
+function openUp(problem: Problem, scope: PlanScope, index: number, inner: PlanScope, nullable: boolean): void {
+  const { query } = normalize(inner)
+  scope.sources[index] = { kind: 'inlined', scope: inner, exprs: outputsOf(query).map((t) => t.expr) }
   for (const node of query.from) addFrom(problem, inner, node, nullable)
   addWhere(problem, inner, query.where)
 }
 
 // ---- other entries
-
-interface CommonTable {
-  readonly owner: PlanScope
-  readonly inline: Query | undefined
-}
-
-function commonTable(scope: PlanScope, name: string, up: number): CommonTable {
-  const owner = scope.outer(up)
-  const plan = owner.commonTables.find((c) => c.name === name)
-  return { owner, inline: plan?.inline }
-}
 
 function entryPaths(rel: Rel, entry: Entry): Item['paths'] {
   switch (entry.kind) {
@@ -408,34 +341,6 @@ function filtered(
       return usable.length === 0 ? input : new Filter(input, compileAll(usable))
     },
   }
-}
-
-/** @param open conditions on its rows may be tested within it */
-function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined, open: boolean): Item['paths'] {
-  const { scope } = rel
-  const volatile = hasVolatile(scope, query)
-  let size: QuerySize | undefined
-  const paths: Item['paths'] = (available, conditions) => {
-    size ??= querySize(scope, query)
-    const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
-    const { query: narrow, share } = pushDown(rel, query, open && !volatile ? usable : [])
-    const cost = Math.max(size.read, query.limit === undefined ? 1000 : 100) * rowCost * 10
-    const path = filtered(rel, usable, available, size.rows, cost, () =>
-      renamed(rel, planSubquery(scope, narrow, reader)),
-    )
-    return [share === 1 ? path : { ...path, cost: path.cost * share + rowCost * 20 }]
-  }
-  const changes = volatile || isCorrelated(scope, query)
-  return changes ? paths : withAutomaticIndex(rel, paths, false)
-}
-
-/** Gives a planned query's outputs as this entry's columns: the registers are the same, no row is copied. */
-function renamed(rel: Rel, planned: { operator: Operator; outputs: readonly number[] }): Operator {
-  const source = rel.scope.source(rel.entry)
-  if (source.kind !== 'registers') throw new Error('an opened sub-query is not planned')
-  const operator = new Rename(planned.operator, source.byColumn, planned.outputs)
-  operator.estimate = (input) => input
-  return operator
 }
 
 function ctePaths(rel: Rel, entry: Entry & { kind: 'cte' }): Item['paths'] {
@@ -621,23 +526,6 @@ export function iterator(
 
 // ---- outer joins
 
-/** The type that a join has once the conditions above it have taken away rows that it adds. */
-function joinInEffect(
-  scope: PlanScope,
-  { join, left, right }: FromNode & { kind: 'join' },
-  above: readonly Expr[],
-): (FromNode & { kind: 'join' })['join'] {
-  if (join === 'inner') return join
-  const needed = above.flatMap((e) => strictOperands(scope, e).map(bare))
-  const isNeeded = (side: FromNode) =>
-    side.kind === 'entry' &&
-    needed.some((e) => e.kind === 'var' && e.up === 0 && e.entry === side.entry && e.column > 0)
-  const keepsLeft = join !== 'right' && !isNeeded(right)
-  const keepsRight = join !== 'left' && !isNeeded(left)
-  if (keepsLeft) return keepsRight ? 'full' : 'left'
-  return keepsRight ? 'right' : 'inner'
-}
-
 function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable: boolean): Item {
   const swap = node.join === 'right'
   const type = swap ? 'left' : (node.join as 'left' | 'full')
@@ -648,7 +536,7 @@ function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable
   const leftRels = new Set(leftProblem.items.flatMap((i) => [...i.rels]))
   const rightRels = new Set(rightProblem.items.flatMap((i) => [...i.rels]))
   const rels = new Set([...leftRels, ...rightRels])
-  const on = factoredConjuncts(scope, node.on).map((c) => condition(scope, c))
+  const on = conjuncts(node.on).map((c) => condition(scope, c))
   const inside = [...leftProblem.conditions, ...rightProblem.conditions, ...on]
   const referred = [...leftProblem.items, ...rightProblem.items].flatMap((i) => [...i.needs])
   const needs = new Set([...referred, ...inside.flatMap((c) => [...c.rels])].filter((r) => !rels.has(r)))

@@ -78,7 +78,10 @@ export function joinInOrder(
     )
   if (order.keys.length === 0) {
     const starts = [...items.keys()].filter((i) => subset(items[i].needs, outer)).slice(0, knobs.maxExhaustiveJoinItems)
-    const plans = starts.map((i) => startingWith(i, cheapest(items[i].paths(outer, own[i]))))
+    const plans = starts.map((i) => {
+      const streaming = items[i].isTable ? [] : items[i].paths(outer, own[i], order)
+      return startingWith(i, cheapest(streaming.length > 0 ? streaming : items[i].paths(outer, own[i])))
+    })
     return plans.sort((a, b) => a.cost - b.cost)[0]
   }
   const sorted = relsOf(order.scope, order.keys[0].expr)

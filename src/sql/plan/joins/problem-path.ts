@@ -9,12 +9,12 @@
 import { getOrInsert } from '../../../base/index.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { NoRows, OneRow, OneTimeFilter } from '../../execute/operators/basic.ts'
-import { familiesOf } from '../../functions/registry.ts'
 import { isCorrelated } from '../correlation.ts'
 import { filtered } from '../cost/plan-estimates.ts'
 import { compile } from '../expressions/compile.ts'
+import { constantOf } from '../expressions/constant-folding.ts'
 import { acts } from '../expressions/volatility.ts'
-import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
+import { built, compileAll, type Order, type Path, rowCost } from '../paths/access-path.ts'
 import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
@@ -33,16 +33,12 @@ export function problemPath(
   order?: Order,
 ): Path {
   let best = joinedPath(problem, asked, available, order)
-  for (const join of order === undefined ? (problem.semi ?? []) : []) {
-    if (join.lookup === undefined) continue
-    const others = {
-      ...problem,
-      conditions: [...problem.conditions, join.lookup],
-      semi: problem.semi!.filter((s) => s !== join || s.isWider),
-    }
-    const path = joinedPath(others, asked, available, undefined)
-    const first = join.wholeCost()
-    if (path.cost + first < best.cost) best = { ...path, startup: path.startup + first, cost: path.cost + first }
+  for (const alternative of order === undefined ? problem.alternatives : []) {
+    const other = alternative(problem, best.cost)
+    if (other === undefined) continue
+    const path = joinedPath(other.problem, asked, available, undefined)
+    const [startup, cost] = [path.startup + other.startup, path.cost + other.startup]
+    if (cost < best.cost) best = { ...path, startup, cost }
   }
   return best
 }
@@ -64,7 +60,6 @@ function joinedPath(
     const written = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
     return withImpliedEqualities(written.flatMap(withDerivedFilters))
   })
-  problem.testsLater ||= late.length + (problem.semi?.length ?? 0) > 0
   const { items } = problem
   const conditions = [...early, ...asked]
   const joined =
@@ -80,6 +75,9 @@ function joinedPath(
     startup += way.startup
     return way
   })
+  // A subplan runs for each row, or fills a hash table. The estimate makes an index on its rows the cheaper way.
+  cost += rows * rowCost * late.length
+  if (once.some((c) => !c.hasSublink && isNeverTrue(c))) [rows, startup, cost] = [1e-6, 0, 0]
   const build = (): Operator => {
     for (const {
       isTable,
@@ -96,9 +94,16 @@ function joinedPath(
   return { rows, cost, startup, ordered, build }
 }
 
+function isNeverTrue({ scope, expr }: Condition): boolean {
+  const value = constantOf(scope, expr)
+  return value === false || value === null
+}
+
 /** Whether the condition's subquery runs once, so that it can be tested before the joins. */
 function isCheap(c: Condition): boolean {
   const { scope, expr, rels } = c
+  if (expr.kind === 'or' || expr.kind === 'and')
+    return rels.size === 1 && expr.args.every((arg) => !containsSublink(arg) || isCheap({ ...c, expr: arg }))
   const link = expr.kind === 'not' ? expr.arg : expr
   if (link.kind !== 'sublink') return isLookup(c)
   if (rels.size !== 1 || link.link !== 'any' || link.test !== '=' || link.left!.some(containsSublink)) return false
@@ -108,8 +113,8 @@ function isCheap(c: Condition): boolean {
 /** A column compared with a sub-query's one value, or list: it is computed once, and an index may serve. */
 function isLookup({ scope, expr, rels }: Condition): boolean {
   if (rels.size !== 1 || (expr.kind !== 'func' && expr.kind !== 'anyall')) return false
-  if (!familiesOf(expr.operator ?? 0).some((f) => f.method === 403)) return false
   const sides = expr.kind === 'func' ? expr.args : [expr.left, expr.right]
+  if (expr.operator === undefined || sides.length !== 2) return false
   return [0, 1].some((i) => {
     const [value, column] = [sides[i], sides[1 - i]]
     return !containsSublink(column) && relsOf(scope, value).size === 0

@@ -11,6 +11,8 @@ import type { Expr, Query, SubLink } from '../../query.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
 import { columnOf, distinctCount } from '../cost/estimate.ts'
 import { acts } from '../expressions/volatility.ts'
+import { normalize } from '../normalize/normalize.ts'
+import { hasOuterJoin } from '../normalize/outer-joins.ts'
 import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { PlanScope, refersOut } from '../scope.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
@@ -23,10 +25,6 @@ export interface SemiJoin {
   plan(leftRows: number, ordered: boolean): SemiWay
   /** Of reading all the sub-query's rows, without the left ones. */
   wholeCost(): number
-  /** What may be tested in its place (list-lookup.ts). */
-  readonly lookup?: Condition
-  /** The lookup covers one of several columns, so the join is still needed. */
-  readonly isWider?: boolean
 }
 
 interface SemiWay {
@@ -97,7 +95,6 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   return {
     plan: (leftRows, ordered) => join().plan(leftRows, ordered),
     wholeCost: () => join().wholeCost(),
-    isWider: (link.left?.length ?? 1) > 1,
   }
 }
 
@@ -109,13 +106,10 @@ function unlimited(query: Query): Query {
   return some ? { ...query, limit: undefined } : query
 }
 
-export function hasOuterJoin(node: Query['from'][number]): boolean {
-  return node.kind === 'join' && (node.join !== 'inner' || hasOuterJoin(node.left) || hasOuterJoin(node.right))
-}
-
-function prepare(scope: PlanScope, link: SubLink, query: Query, type: 'semi' | 'anti'): SemiJoin {
+function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' | 'anti'): SemiJoin {
   const { builder } = scope
-  const inner = new PlanScope(builder, query, scope, scope.problem)
+  const inner = normalize(new PlanScope(builder, written, scope, scope.problem))
+  const { query } = inner
   const problem = emptyProblem()
   for (const node of query.from) addFrom(problem, inner, node, false)
   const innerRels = new Set(problem.items.flatMap((i) => [...i.rels]))

@@ -8,11 +8,16 @@ import { type Planned, planQuery } from '../plan-query.ts'
 import type { PlanScope } from '../scope.ts'
 
 /** @param reader see `planQuery` */
-export function planSubquery(parent: PlanScope, query: Query, reader?: Rights): Planned {
+export function planSubquery(
+  parent: PlanScope,
+  query: Query,
+  reader?: Rights,
+  plan = (): Planned => planQuery(parent.builder, query, parent, reader),
+): Planned {
   const { builder } = parent
-  if (!isMovable(parent, query, reader)) return planQuery(builder, query, parent, reader)
+  if (!isMovable(parent, query, reader)) return plan()
   const before = { ...builder.calls }
-  const planned = planQuery(builder, query, parent, reader)
+  const planned = plan()
   const { routines, inlined, effects } = builder.calls
   const calls = {
     routines: routines - before.routines,

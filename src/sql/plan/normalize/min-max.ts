@@ -1,92 +1,67 @@
 /**
- * min(x) and max(x) over a table with an index that begins with x: the first entry from either end.
+ * min and max by the first row in an order, if the planner finds a path that needs no sort:
  *
  *   SELECT max(x) FROM t WHERE c   →   SELECT (SELECT x FROM t WHERE c AND x IS NOT NULL ORDER BY x DESC LIMIT 1)
  */
 
 import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
-import { exprKey, forEachChild, mapChildren, queryUsesLevel } from '../../bind/scope.ts'
+import { conjuncts, everyChild, exprKey, mapChildren, queryUsesLevel, raise } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
-import { systemRelation } from '../../catalog/system-schema.ts'
+import { conjunction } from '../../bind/view-target.ts'
 import type { Aggregate, Expr, Query } from '../../query.ts'
-import { columnOf, isIndexed } from '../cost/estimate.ts'
-import { orderOf } from '../expressions/collation.ts'
+import { boolOid, firstUserOid, int8Oid } from '../../types/oids.ts'
+import { hasVolatile } from '../expressions/volatility.ts'
+import { containsSublink } from '../joins/rel.ts'
+import { prepareQuery } from '../plan-query.ts'
 import { type PlanScope, refersOut } from '../scope.ts'
 
-/** The query over one-row sub-queries, undefined when it has another form or no index helps. */
-export function extremeQuery(scope: PlanScope): Query | undefined {
+export function minMaxByOrder(scope: PlanScope, query: Query): Query | undefined {
   if (!knobs.minMaxByIndex) return undefined
-  const { builder, query, parent } = scope
-  if (
-    builder.disabled('indexscan') ||
-    !query.hasAggregates ||
-    query.groupBy.length > 0 ||
-    query.groupingSets ||
-    query.having ||
-    query.windows.length > 0
-  )
+  if (!query.hasAggregates || query.groupBy.length > 0 || query.groupingSets || query.having) return undefined
+  if (query.windows.length > 0 || query.distinct || query.hasSrf || scope.builder.partialQueries.has(scope.written))
     return undefined
-  if (
-    query.distinct ||
-    query.hasSrf ||
-    query.ctes.length > 0 ||
-    query.from.length !== 1 ||
-    query.from[0].kind !== 'entry'
-  )
+  if (query.from.length !== 1 || query.from[0].kind !== 'entry' || query.ctes.some((cte) => cte.query.modify))
     return undefined
-  const at = query.from[0].entry
-  const entry = query.entries[at]
-  if (entry.kind !== 'relation' || query.entries.length !== 1 || systemRelation(entry.relation) !== undefined)
-    return undefined
-  // References to outer queries would have to move a level out with the sub-query.
-  if (refersOut(parent, (level) => queryUsesLevel(query, level))) return undefined
-  const relation = builder.context.names.catalog.relation(entry.relation)
-  if (relation === undefined || relation.relkind !== 'r' || relation.partitioning !== undefined) return undefined
-  if (relation.heirs !== undefined && !entry.only) return undefined
   const aggregates = new Map<string, Aggregate>()
-  let plain = true
-  const visit = (e: Expr): void => {
-    if (e.kind === 'agg') aggregates.set(exprKey(e), e)
-    else if (e.kind === 'sublink' || e.kind === 'var') plain = false
-    else forEachChild(e, visit)
+  const isPlain = (e: Expr): boolean => {
+    if (e.kind !== 'agg') return e.kind !== 'sublink' && everyChild(e, isPlain)
+    aggregates.set(exprKey(e), e)
+    return isMinOrMax(scope, e)
   }
-  for (const t of query.targets) visit(t.expr)
-  for (const o of query.orderBy) visit(o.expr)
-  if (!plain || aggregates.size === 0) return undefined
+  const exprs = [...query.targets, ...query.orderBy].map(({ expr }) => expr)
+  if (![...exprs, query.limit, query.offset].every((e) => e === undefined || isPlain(e))) return undefined
+  if (aggregates.size === 0 || hasVolatile(scope, query)) return undefined
   const replaced = new Map<string, Expr>()
-  for (const [key, a] of aggregates) {
-    const end = extreme(scope, a)
-    if (end === undefined) return undefined
-    replaced.set(key, end)
+  for (const [key, call] of aggregates) {
+    const first = firstValue(scope, query, call)
+    if (!prepareQuery(scope.builder, first, scope).estimate().isSorted) return undefined
+    replaced.set(key, { kind: 'sublink', link: 'scalar', query: first, type: call.type, typmod: call.typmod })
   }
   const map = (e: Expr): Expr => (e.kind === 'agg' ? replaced.get(exprKey(e))! : mapChildren(e, map))
   probe('minMaxByIndex')
-  return {
-    ...emptyQuery(),
-    targets: query.targets.map((t) => ({ ...t, expr: map(t.expr) })),
-    limit: query.limit,
-    offset: query.offset,
-  }
+  const targets = query.targets.map((target) => ({ ...target, expr: map(target.expr) }))
+  return { ...emptyQuery(), targets, limit: query.limit, offset: query.offset }
 }
 
-function extreme(scope: PlanScope, a: Aggregate): Expr | undefined {
-  const { builder, query } = scope
-  const name = functionRow(builder.context, a.func)?.name
-  if ((name !== 'min' && name !== 'max') || a.filter || a.distinct || a.orderBy.length > 0 || a.args.length !== 1)
-    return undefined
-  const arg = a.args[0]
-  if (arg.kind !== 'var' || arg.up !== 0 || arg.column <= 0) return undefined
-  if (!isIndexed(scope, columnOf(scope, arg)!) || orderOf(scope, [arg]) !== undefined) return undefined
-  const present: Expr = { kind: 'isnull', arg, negated: true, row: false, type: 16, typmod: -1 }
-  const sub: Query = {
+function isMinOrMax(scope: PlanScope, { func, up, filter, orderBy, args, type }: Aggregate): boolean {
+  const name = func < firstUserOid ? functionRow(scope.builder.context, func)?.name : undefined
+  if ((name !== 'min' && name !== 'max') || up > 0 || filter !== undefined || orderBy.length > 0) return false
+  return args.length === 1 && args[0].type === type && !containsSublink(args[0])
+}
+
+function firstValue(scope: PlanScope, query: Query, { func, args: [arg] }: Aggregate): Query {
+  const descending = functionRow(scope.builder.context, func)!.name === 'max'
+  const present: Expr = { kind: 'isnull', arg, negated: true, row: false, type: boolOid, typmod: -1 }
+  const first: Query = {
     ...emptyQuery(),
+    ctes: query.ctes,
     entries: query.entries,
     from: query.from,
-    where: query.where === undefined ? present : { kind: 'and', args: [query.where, present], type: 16, typmod: -1 },
+    where: conjunction([...conjuncts(query.where), present]),
     targets: [{ expr: arg, name: 'extreme', junk: false }],
-    orderBy: [{ expr: arg, descending: name === 'max', nullsFirst: name === 'max' }],
-    limit: { kind: 'const', text: '1', type: 20, typmod: -1 },
+    orderBy: [{ expr: arg, descending, nullsFirst: descending }],
+    limit: { kind: 'const', text: '1', type: int8Oid, typmod: -1 },
   }
-  return { kind: 'sublink', link: 'scalar', query: sub, type: a.type, typmod: a.typmod }
+  return refersOut(scope.parent, (level) => queryUsesLevel(first, level)) ? raise(first, 1, 1) : first
 }

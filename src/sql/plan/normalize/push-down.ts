@@ -1,105 +1,175 @@
 /**
- * Comparisons of a sub-query's columns, tested where its rows are read as well: below UNION, and below GROUP BY, DISTINCT and
- * windows for the columns that these go by. They take whole groups away, so the others come out as they would.
+ * Filters and orders enter a subquery that cannot be merged into its parent: below UNION, GROUP BY, DISTINCT and windows.
  *
  *   (SELECT owner, count(*) FROM pet GROUP BY owner) p ON p.owner = person.id      reads one person's pets, by an index
  *
- * Not here: sub-queries that only select and join, which are opened up (from-problem.ts).
+ * The parent still tests each filter, so a subquery may apply one to only some of its branches.
  */
 
-import { knobs, probe } from '../../../base/index.ts'
+import { functionRow } from '../../bind/calls.ts'
+import { deriveAll, outputsOf } from '../../bind/collation.ts'
 import { spend } from '../../bind/effort.ts'
-import { conjuncts, mapChildren, mapVars, raise, sameExpr } from '../../bind/scope.ts'
+import { contains } from '../../bind/function-call.ts'
+import { conjuncts, mapChildren, repeated, sameExpr } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
-import { familiesOf } from '../../functions/registry.ts'
-import type { Expr, Query } from '../../query.ts'
-import { varcharOid } from '../../types/oids.ts'
-import { columnOf, distinctCount, isIndexed } from '../cost/estimate.ts'
-import { foldingOf, icuCollationOf, orderOf } from '../expressions/collation.ts'
+import { familiesOf, operatorByOid } from '../../functions/registry.ts'
+import type { Expr, Query, SetOperation, SortItem } from '../../query.ts'
+import { rowsAsked } from '../cost/estimate.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
-import { asStored, bare, equal } from '../paths/key-bounds.ts'
+import { acts } from '../expressions/volatility.ts'
+import { containsSublink, getRel, type Rel, relsOf } from '../joins/rel.ts'
+import { equal } from '../paths/key-bounds.ts'
+import { isInteger } from '../paths/key-values.ts'
 import { PlanScope } from '../scope.ts'
-import { type Condition, type Rel, relsOf } from './rel.ts'
+import { viewQuery } from '../view.ts'
+import { isGrouped } from './clauses.ts'
+import { collatesAlike, keepsGroups, uncast } from './operands.ts'
 
-export interface Narrowed {
-  readonly query: Query
-  /** Of the rows that it would read, as far as indexes spare it the others. */
-  readonly share: number
-}
+/** The entry whose columns are a subquery's outputs. */
+export type Outputs = Pick<Rel, 'scope' | 'entry'>
 
-/** The sub-query of `rel`, which has no effects, with those of the conditions that it can take. */
-export function pushDown(rel: Rel, whole: Query, conditions: readonly Condition[]): Narrowed {
-  if (!knobs.subqueryPushdown) return { query: whole, share: 1 }
-  let out: Narrowed = { query: whole, share: 1 }
-  for (const c of conditions) {
-    const test = comparison(rel, c)
-    const next = test && narrowedBy(rel.scope, out.query, test, 1)
-    // With another row's value it runs once for each: that pays only by an index.
-    if (next !== undefined && (next.share < 1 || test!.fixed))
-      out = { query: next.query, share: Math.min(out.share, next.share) }
+/**
+ * Restates an expression in the scope of `rel`, through merged subqueries. Its other columns and its subqueries become
+ * values from outside. Returns undefined if that is impossible.
+ */
+export function restated(rel: Rel, scope: PlanScope, expr: Expr): Expr | undefined {
+  let holds = true
+  const visit = (at: PlanScope, e: Expr): Expr => {
+    if (e.kind !== 'var' && e.kind !== 'sublink' && e.kind !== 'agg' && e.kind !== 'grouping')
+      return mapChildren(e, (child) => visit(at, child))
+    if (!relsOf(at, e).has(rel)) {
+      if (at === rel.scope && e.kind === 'var') return e
+      holds &&= deriveAll(at.builder.context, at, [e]).strength === 'default'
+      return rel.scope.borrow(at, e)
+    }
+    if (e.kind !== 'var' || e.column <= 0) {
+      holds = false
+      return e
+    }
+    const source = at.outer(e.up).sources[e.entry]
+    if (source?.kind !== 'inlined') return getRel(at.outer(e.up), e.entry) === rel ? { ...e, up: 0 } : e
+    const definition = source.exprs[e.column - 1]
+    holds &&= collatesAlike(at, e, source.scope, definition)
+    return visit(source.scope, definition)
   }
-  if (out.query !== whole) probe('subqueryPushdown')
-  return out
+  const result = visit(scope, expr)
+  return holds ? result : undefined
 }
 
-interface Comparison {
-  readonly column: number
-  readonly fixed: boolean
-  readonly equality: boolean
-  /** Of the expression that the column is, so many levels further in. */
-  of(source: Expr, levels: number): Expr
-}
-
-function comparison(rel: Rel, { expr: e, scope, hasSublink, volatile }: Condition): Comparison | undefined {
-  if (hasSublink || volatile || (e.kind !== 'func' && e.kind !== 'anyall')) return undefined
-  const family = familiesOf(e.operator ?? 0).find((f) => f.method === 403)
-  if (family === undefined) return undefined
-  const sides = e.kind === 'func' ? e.args : [e.left, e.right]
-  if (family.strategy !== equal && orderOf(scope, sides) !== undefined) return undefined
-  const [side, value] = relsOf(scope, sides[0]).has(rel) ? sides : sides.toReversed()
-  if (foldingOf(scope, sides) ?? foldingOf(scope, [side])) return undefined
-  const stored = asStored(rel, scope, side)
-  const column = bare(stored)
-  if (column.kind !== 'var' || column.entry !== 0 || column.column <= 0 || relsOf(scope, value).has(rel))
-    return undefined
-  // citext as text tells apart what is one group.
-  if (column.type !== stored.type && column.type !== varcharOid) return undefined
-  const fixed = isFixed(scope, value)
-  if (!fixed && scope !== rel.scope) return undefined
-  return {
-    column: column.column,
-    fixed,
-    equality: family.strategy === equal,
-    of: (source, levels) =>
-      mapChildren(e, (part) => (part === side ? mapVars(stored, () => source) : raise(part, levels))),
+/** Restates an expression over a subquery's outputs inside the subquery. Returns undefined if an output must not be repeated. */
+function inside({ scope, entry }: Outputs, inner: PlanScope, expr: Expr, isBarrier = false): Expr | undefined {
+  const outputs = outputsOf(inner.query)
+  let holds = true
+  const visit = (e: Expr): Expr => {
+    if (e.kind !== 'var') return mapChildren(e, visit)
+    if (e.up > 0 || e.entry !== entry) return { ...e, up: e.up + 1 }
+    const output = outputs[e.column - 1].expr
+    holds &&= output.type === e.type && !containsSublink(output) && !contains(output, 'srf') && !acts(inner, output)
+    holds &&= collatesAlike(scope, e, inner, output) && (!isBarrier || isStored(inner, output))
+    return output.kind === 'var' ? output : repeated(output)
   }
+  const result = visit(expr)
+  return holds ? result : undefined
 }
 
-function narrowedBy(outer: PlanScope, query: Query, test: Comparison, levels: number): Narrowed | undefined {
-  if (query.command !== 'select' || query.limit || query.offset || query.hasSrf || query.groupingSets) return undefined
+/** Whether reading the output computes nothing, so that it cannot fail on a row that a barrier hides. */
+function isStored(scope: PlanScope, output: Expr): boolean {
+  spend(10)
+  const column = uncast(output)
+  if (column.kind !== 'var' || column.up > 0 || column.column <= 0) return column.kind === 'const'
+  const entry = scope.entry(column.entry)
+  const owner = entry.kind === 'cte' ? scope.outer(entry.up) : scope
+  const cte = entry.kind === 'cte' ? owner.query.ctes.find(({ name }) => name === entry.name) : undefined
+  const query =
+    entry.kind === 'subquery' ? entry.query : entry.kind === 'relation' ? viewQuery(scope, entry.relation) : cte?.query
+  // Only a subquery that is merged into this one computes its outputs here. The branches of a set operation are asked in turn.
+  if (query === undefined || cte?.recursive) return entry.kind !== 'function'
+  return isStored(new PlanScope(scope.builder, query, owner), outputsOf(query)[column.column - 1].expr)
+}
+
+export function isUnionAll(node: SetOperation['left']): boolean {
+  // Chains lean to the left, and may be long.
+  let at = node
+  for (; at.kind === 'setop'; at = at.left) if (at.op !== 'union' || !at.all || !isUnionAll(at.right)) return false
+  return true
+}
+
+/** Returns the outputs of a set operation, which are those of each branch. */
+export function resultOf(scope: PlanScope): Outputs {
+  return { scope, entry: scope.query.entries.findIndex(({ kind }) => kind === 'result') }
+}
+
+/**
+ * Returns the subquery with a filter on its outputs applied as early as possible, or undefined if that gains nothing.
+ * @param isBarrier the subquery is a security barrier. The filter must then be leakproof.
+ */
+export function withFilter(outputs: Outputs, query: Query, filter: Expr, isBarrier: boolean): Query | undefined {
+  if (query.command !== 'select' || query.limit !== undefined || query.offset !== undefined) return undefined
   spend(20)
-  const scope = new PlanScope(outer.builder, query, outer)
+  const scope = new PlanScope(outputs.scope.builder, query, outputs.scope)
+  const test = inside(outputs, scope, filter, isBarrier)
+  if (test === undefined || contains(test, 'agg')) return undefined
+  if (contains(test, 'window')) return withRankLimit(scope, test)
+  const keepsGroupsOf = (keys: readonly Expr[]): boolean =>
+    keepsGroups(scope, test, (e) => keys.some((key) => sameExpr(key, e)))
+  const all = (): Expr[] => outputsOf(query).map(({ expr }) => expr)
   if (query.setOperation !== undefined) {
-    const parts = query.entries.map((e) =>
-      e.kind === 'subquery' ? narrowedBy(scope, e.query, test, levels + 1) : null,
-    )
-    if (parts.includes(undefined)) return undefined
-    const entries = query.entries.map((e, i) => (parts[i] ? { ...e, query: parts[i].query } : e))
-    return { query: { ...query, entries }, share: parts.reduce((most, p) => Math.max(most, p?.share ?? 0), 0) }
+    if (!isUnionAll(query.setOperation) && !keepsGroupsOf(all())) return undefined
+    const entries = query.entries.map((entry) => {
+      const branch = entry.kind === 'subquery' ? withFilter(resultOf(scope), entry.query, test, isBarrier) : undefined
+      return branch === undefined ? entry : { ...entry, query: branch }
+    })
+    return entries.some((entry, i) => entry !== query.entries[i]) ? { ...query, entries } : undefined
   }
-  const source = query.targets.filter((t) => !t.junk)[test.column - 1]?.expr
-  if (source === undefined || bare(source).kind !== 'var') return undefined
-  // A branch of a set operation may have another collation than the result.
-  if (!test.equality && icuCollationOf(scope, [source]) !== undefined) return undefined
-  if (foldingOf(scope, [source]) !== undefined) return undefined
-  const keys = query.windows.map((w) => w.partitionBy)
-  if (query.hasAggregates || query.groupBy.length > 0) keys.push(query.groupBy)
-  if (query.distinct?.length) keys.push(query.distinct)
-  if (!keys.every((list) => list.some((key) => sameExpr(key, source)))) return undefined
-  const column = columnOf(scope, source)
-  const searched = test.equality && column !== undefined && query.entries.length === 1 && isIndexed(scope, column)
-  return {
-    query: { ...query, where: conjunction([...conjuncts(query.where), test.of(source, levels)]) },
-    share: searched ? 1 / distinctCount(scope, source) : 1,
+  if (!query.windows.every(({ partitionBy }) => keepsGroupsOf(partitionBy))) return undefined
+  if (query.distinct !== undefined && !keepsGroupsOf(query.distinct.length > 0 ? query.distinct : all()))
+    return undefined
+  if (isGrouped(query) || query.having) return { ...query, having: conjunction([...conjuncts(query.having), test]) }
+  return { ...query, where: conjunction([...conjuncts(query.where), test]) }
+}
+
+/** `row_number() OVER (ORDER BY a) <= 10` becomes `ORDER BY a LIMIT 10`. For `rank` the limit includes ties. */
+function withRankLimit(scope: PlanScope, test: Expr): Query | undefined {
+  const { query } = scope
+  if (test.kind !== 'func' || query.windows.length !== 1 || query.orderBy.length > 0) return undefined
+  const [{ partitionBy, orderBy }] = query.windows
+  const side = test.args.findIndex(({ kind }) => kind === 'window')
+  const [call, bound] = [test.args[side], test.args[1 - side]]
+  if (call?.kind !== 'window' || partitionBy.length > 0 || query.distinct !== undefined || query.hasSrf)
+    return undefined
+  const operator = side === 0 ? test.operator : operatorByOid(test.operator ?? 0)?.commutator
+  if (!familiesOf(operator ?? 0).some(({ method, strategy }) => method === 403 && strategy <= equal)) return undefined
+  const name = call.aggregate ? undefined : functionRow(scope.builder.context, call.func)?.name
+  if (name !== 'row_number' && (name !== 'rank' || orderBy.length === 0)) return undefined
+  if (!isInteger(bound.type) || !isFixed(scope, bound)) return undefined
+  const zero: Expr = { kind: 'const', text: '0', type: bound.type, typmod: -1 }
+  const isCount = bound.kind === 'const' && (rowsAsked(bound) ?? -1) >= 0
+  const limit: Expr = isCount
+    ? bound
+    : { kind: 'minmax', greatest: true, args: [bound, zero], type: bound.type, typmod: -1 }
+  return { ...query, orderBy, limit, withTies: name === 'rank' }
+}
+
+/** Returns the subquery sorted by keys over its outputs: itself if it has that order, and undefined if it cannot take it. */
+export function withOrder(outputs: Outputs, query: Query, keys: readonly SortItem[]): Query | undefined {
+  // A row that changes while its lock is awaited leaves the order.
+  if (query.command !== 'select' || query.marks.length > 0) return undefined
+  const scope = new PlanScope(outputs.scope.builder, query, outputs.scope)
+  const orderBy: SortItem[] = []
+  for (const key of keys) {
+    const expr = inside(outputs, scope, key.expr)
+    if (expr === undefined || (query.distinct !== undefined && key.expr.kind !== 'var')) return undefined
+    orderBy.push({ ...key, expr })
   }
+  if (startsWith(query.orderBy, orderBy)) return query
+  const isFree = query.orderBy.length === 0 && !query.limit && !query.offset && !query.distinct?.length
+  return isFree ? { ...query, orderBy } : undefined
+}
+
+/** Whether rows in the first order are in the second as well. */
+export function startsWith(order: readonly SortItem[], prefix: readonly SortItem[]): boolean {
+  return prefix.every(({ expr, descending, nullsFirst }, i) => {
+    const key = order[i]
+    return key?.descending === descending && key.nullsFirst === nullsFirst && sameExpr(key.expr, expr)
+  })
 }

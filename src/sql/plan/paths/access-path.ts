@@ -5,15 +5,12 @@
 
 import { knobs, probe } from '../../../base/index.ts'
 import { hasOutdatedKeys } from '../../bind/context.ts'
-import { exprKey } from '../../bind/scope.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
-import type { KeyPart } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
 import { Journal } from '../../execute/journal.ts'
 import { readingExpressions } from '../../execute/lookahead.ts'
 import { Filter, type Condition as Test } from '../../execute/operators/basic.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
-import type { KeyCondition } from '../../execute/scan/append.ts'
 import { CurrentRowScan } from '../../execute/scan/current-row.ts'
 import { ScanFilter } from '../../execute/scan/scan-filter.ts'
 import { SeqScan } from '../../execute/scan/seq-scan.ts'
@@ -26,13 +23,12 @@ import { type Compiled, compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
 import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
 import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
-import { isFixed } from '../partition-reach.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
 import { exclusionPaths } from './exclusion-path.ts'
 import { withInlinedConditions } from './inlined-conditions.ts'
 import { intersectionPath, type KeyPath } from './intersection-path.ts'
-import { atLeast, boundsOf, compileBound, equal, implied } from './key-bounds.ts'
+import { atLeast, boundsOf, equal, implied } from './key-bounds.ts'
 import { replacedScan } from './replaced-path.ts'
 import { countIfBuilt, countScans } from './scan-counts.ts'
 import { unionPath } from './union-path.ts'
@@ -80,6 +76,10 @@ export function sortCost(rows: number): number {
 export interface Order {
   readonly scope: PlanScope
   readonly keys: readonly SortItem[]
+  /** The rows that a LIMIT above is expected to take. */
+  readonly goal: number | undefined
+  /** The fraction of the path's rows that is expected to be read. */
+  readonly share: number
 }
 
 /** The index advisor registers here to see each way in which a plan considers reading a table. */
@@ -330,7 +330,7 @@ export function compileAll(conditions: readonly Condition[]): Test & {
 
 function compileCondition(condition: Condition): Compiled {
   const { builder } = condition.scope
-  const compiled = compile(condition.scope, condition.expr)
+  const compiled = compile(condition.scope, condition.expr, true)
   if (builder.context.reads === undefined || !compiled.suspends) return compiled
   const observed: Eval = (x) => {
     const result = compiled.eval(x)
@@ -349,24 +349,4 @@ function allTrue(evals: readonly Eval[]): Eval {
     for (let i = 0; i < evals.length; i++) if (evals[i](x) !== true) return false
     return true
   }
-}
-
-/** What conditions say of a part of the key that a table is partitioned by. */
-export function keyConditions(rel: Rel, conditions: readonly Condition[], key: KeyPart): KeyCondition[] {
-  return conditions.flatMap((c) =>
-    boundsOf(rel, c, key).map((b) => {
-      const { eval: value, constant } = compileBound(b)
-      // What is converted may depend on the session's time zone.
-      const known = constant !== undefined && b.convert === undefined
-      const fixed = b.convert === undefined && isFixed(rel.scope.builder.context, b.value)
-      return {
-        part: exprKey(key.expr),
-        strategy: b.strategy,
-        value,
-        list: b.list === true,
-        constant: known,
-        isFixed: fixed,
-      }
-    }),
-  )
 }

@@ -22,6 +22,7 @@ import { type Compiled, compile, typeOf } from '../expressions/compile.ts'
 import { constantOf } from '../expressions/constant-folding.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { type Condition, getRel, type Rel, relsOf } from '../joins/rel.ts'
+import { normalCondition } from '../normalize/conditions.ts'
 import { decide, sameWithValues } from '../parameter-values.ts'
 import type { PlanScope } from '../scope.ts'
 import { type Convert, integerKey, isInteger, nearestKey } from './key-values.ts'
@@ -111,6 +112,7 @@ function candidateBounds(rel: Rel, condition: Condition, key: KeyColumn): Bound[
     const value: Expr = { kind: 'const', text: truth ? 't' : 'f', type: boolOid, typmod: -1 }
     return isKey(side) ? [{ strategy: equal, value, condition, exact: true }] : []
   }
+  if (key.expr?.type === boolOid && isKey(e)) return is(e, true)
   switch (e.kind) {
     case 'func': {
       const rangeOf = e.operator === likeOperator ? likeRange : prefixFunctions.get(e.func)
@@ -278,7 +280,7 @@ export function implied(rel: Rel, predicate: Expr, conditions: readonly Conditio
     known.some((e) => sameWithValues(rel.scope, e, p)) ||
     (p.kind === 'or' && p.args.some(follows)) ||
     conditions.some((c) => followsFromBound(rel, p, c))
-  return conjuncts(predicate).every(follows)
+  return conjuncts(normalCondition(rel.scope, predicate)).every(follows)
 }
 
 /** `state = 'new'` says `state IS NOT NULL`, `state <> 'done'` and `state IN ('new', 'due')`. */

@@ -3,7 +3,7 @@
  *
  *   id IN (SELECT owner FROM …)                    id = ANY (ARRAY(SELECT owner FROM …))
  *   EXISTS (SELECT FROM … WHERE owner = id)        the same
- *   (id, kind) IN (SELECT owner, kind FROM …)      the same, and the semi-join tests the rows that it finds
+ *   id = 1 OR id IN (SELECT owner FROM …)          the same in each arm
  *
  * Not here: which of the two is taken (problem-path.ts).
  */
@@ -19,23 +19,18 @@ import { columnOf, isIndexed } from '../cost/estimate.ts'
 import { querySize } from '../cost/query-size.ts'
 import { typeOf } from '../expressions/compile.ts'
 import { hasVolatile } from '../expressions/volatility.ts'
-import { type Condition, condition, relsOf } from '../joins/rel.ts'
+import { type Condition, condition, containsSublink, relsOf } from '../joins/rel.ts'
 import { isJoinable } from '../joins/semi-join.ts'
 import type { PlanScope } from '../scope.ts'
 
 /** Undefined for other conditions, and where it would not pay. */
 export function listLookup(scope: PlanScope, link: Expr): Condition | undefined {
-  if (link.kind !== 'sublink') return undefined
-  const list = keyList(link)
-  if (list !== undefined) return lookup(scope, list.left, list.operator, list.query)
-  if (link.link !== 'any' || link.test !== '=' || !isJoinable(link.query) || link.query.distinct !== undefined)
-    return undefined
-  const targets = link.query.targets.filter((t) => !t.junk)
-  for (const [i, left] of link.left!.entries()) {
-    const found = lookup(scope, left, link.operators![i], { ...link.query, targets: [targets[i]], orderBy: [] })
-    if (found !== undefined) return found
+  if (link.kind === 'or') {
+    const args = link.args.map((arm) => listLookup(scope, arm)?.expr ?? arm)
+    return args.some((arm, i) => arm !== link.args[i]) ? condition(scope, { ...link, args }) : undefined
   }
-  return undefined
+  const list = link.kind === 'sublink' ? keyList(link) : undefined
+  return list && lookup(scope, list.left, list.operator, list.query)
 }
 
 /**
@@ -57,22 +52,36 @@ export function membershipList(scope: PlanScope, link: Expr): Condition | undefi
   )
 }
 
-/** Restates EXISTS, or IN with one column, as `left operator ANY (query)`. */
-export function keyList(link: SubLink): { left: Expr; operator: number; query: Query } | undefined {
+/** Restates EXISTS or IN as `(left) operators ANY (query)`. */
+export function subqueryKeys(
+  link: SubLink,
+): { left: readonly Expr[]; operators: readonly number[]; query: Query } | undefined {
   const { query } = link
-  if (link.link === 'any' && link.left!.length === 1)
-    return { left: link.left![0], operator: link.operators![0], query }
+  if (link.link === 'any') return { left: link.left!, operators: link.operators!, query }
   if (link.link !== 'exists' || !isJoinable(query)) return undefined
   const parts = conjuncts(query.where)
-  const joining = parts.find((e) => usesLevel(e, 1))
-  if (joining?.kind !== 'func' || joining.operator === undefined || joining.args.length !== 2) return undefined
-  const outer = joining.args.findIndex((e) => !usesLevel(e, 0))
-  if (outer < 0) return undefined
-  const operator = outer === 0 ? joining.operator : (operatorByOid(joining.operator)?.commutator ?? 0)
-  const targets = [{ expr: joining.args[1 - outer], name: 'key', junk: false }]
-  const where = conjunction(parts.filter((e) => e !== joining))
-  const left = raise(joining.args[outer], -1)
-  return { left, operator, query: { ...query, targets, where, distinct: undefined, orderBy: [] } }
+  const joining = parts.filter((e) => usesLevel(e, 1))
+  const keys = joining.flatMap((e) => {
+    if (e.kind !== 'func' || e.operator === undefined || e.args.length !== 2) return []
+    const outer = e.args.findIndex((arg) => !usesLevel(arg, 0))
+    const operator = outer === 0 ? e.operator : (operatorByOid(e.operator)?.commutator ?? 0)
+    return outer < 0 ? [] : { left: raise(e.args[outer], -1, 1), operator, expr: e.args[1 - outer] }
+  })
+  if (keys.length === 0 || keys.length < joining.length || keys.some(({ left }) => containsSublink(left)))
+    return undefined
+  const targets = keys.map(({ expr }) => ({ expr, name: 'key', junk: false }))
+  const where = conjunction(parts.filter((e) => !joining.includes(e)))
+  return {
+    left: keys.map(({ left }) => left),
+    operators: keys.map(({ operator }) => operator),
+    query: { ...query, targets, where, distinct: undefined, orderBy: [] },
+  }
+}
+
+/** The same for one column. */
+export function keyList(link: SubLink): { left: Expr; operator: number; query: Query } | undefined {
+  const keys = subqueryKeys(link)
+  return keys?.left.length === 1 ? { left: keys.left[0], operator: keys.operators[0], query: keys.query } : undefined
 }
 
 /** @param maxItems replaces the test of whether an index makes it pay */

@@ -6,20 +6,26 @@
  */
 
 import { knobs, probe, requireOrderingThread } from '../../../base/index.ts'
-import { hasOutdatedKeys } from '../../bind/context.ts'
-import { exprKey } from '../../bind/scope.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
-import { ancestorsOf, partitionKeyOf } from '../../catalog/partitions.ts'
+import { partitionKeyOf } from '../../catalog/partitions.ts'
 import { isRegional } from '../../catalog/regional-tables.ts'
-import type { Operator } from '../../execute/execution.ts'
-import { PartitionRouter } from '../../execute/modify/partition-router.ts'
-import { Append, type AppendOptions, type KeyCondition, keyTests } from '../../execute/scan/append.ts'
+import type { Execution, Operator } from '../../execute/execution.ts'
+import { type Computation, Project } from '../../execute/operators/basic.ts'
+import { MergeAppend } from '../../execute/operators/merge-append.ts'
+import { Sort } from '../../execute/operators/sort.ts'
+import { Append, type AppendOptions } from '../../execute/scan/append.ts'
 import { storageSpan } from '../../execute/tables.ts'
+import { relationRows } from '../cost/estimate.ts'
 import { type Condition, type Rel, subset } from '../joins/rel.ts'
-import { built, cheapest, keyConditions, type Path, relationPaths } from './access-path.ts'
+import { registerTypes, sortKeys } from '../plan-query.ts'
+import { built, cheapest, lookupCost, type Order, type Path, relationPaths, sortCost } from './access-path.ts'
+import { sortsAs } from './key-bounds.ts'
 import type { Member } from './members.ts'
+import { atPlanning, atScan, beforeLocks, latestTest, pruningOf } from './partition-pruning.ts'
 
 type Parts = readonly (readonly [oid: number, path: Path])[]
+
+const sum = (parts: Parts, of: (path: Path) => number): number => parts.reduce((total, [, path]) => total + of(path), 0)
 
 export function memberPaths(
   rel: Rel,
@@ -27,51 +33,116 @@ export function memberPaths(
   members: readonly Member[],
   conditions: readonly Condition[],
   available: ReadonlySet<Rel>,
+  order: Order | undefined,
 ): Path[] {
-  const parts: Parts = members.map(({ seen }) => [
-    seen.descriptor.oid,
-    cheapest(relationPaths(rel, conditions, available, seen)),
-  ])
+  const { scope } = rel
   const usable = conditions.filter((c) => subset(c.rels, new Set([...available, rel])))
-  const pruned =
-    table.partitioning === undefined || !knobs.partitionPruning ? undefined : pruning(rel, table, members, usable)
-  if (pruned !== undefined) probe('partitionPruning')
-  const share = pruned?.single ? Math.max(1, parts.length) : 1
-  const sum = (of: (p: Path) => number) => parts.reduce((n, [, p]) => n + of(p), 0)
+  const pruning = table.partitioning && knobs.partitionPruning ? pruningOf(rel, table, members) : undefined
+  if (pruning !== undefined) probe('partitionPruning')
+  const filter = pruning?.filter(usable)
+  const byOid = new Map(members.map((member) => [member.seen.descriptor.oid, member]))
+  const possible = pruning?.leaves(undefined, filter!, atPlanning).flatMap(({ oid }) => byOid.get(oid) ?? []) ?? members
+  const wanted = order?.keys.length && (order.goal !== undefined || possible.length === 1) ? order : undefined
+  const ways = possible.map(
+    ({ seen }) => [seen.descriptor.oid, relationPaths(rel, usable, available, seen, wanted)] as const,
+  )
+  const unordered: Parts = ways.map(([oid, paths]) => [oid, cheapest(paths)])
+  // The conditions' selectivity is that in the whole table, so it counts the pruned partitions already.
+  const sizeOf = (all: readonly Member[]): number =>
+    all.reduce((n, { seen }) => n + relationRows(scope, seen.descriptor.oid), 0)
+  const [whole, left] = [sizeOf(members), sizeOf(possible)]
+  const rows = Math.max(1e-6, Math.min(left, (sum(unordered, (path) => path.rows) * whole) / Math.max(1, left)))
+  const share = filter && pruning!.fixesKey(filter) ? Math.max(1, possible.length) : 1
+
+  /** @param combine gets the scans by OID, and a function that chooses among them if the plan has not done so */
+  const build = (parts: Parts, isReversed: boolean, combine: Combine): Operator => {
+    const compiled = pruning?.filter(usable)
+    const latest = compiled === undefined ? -1 : latestTest(compiled)
+    const leaves = (x: Execution, time: number): number[] => {
+      const oids = pruning!.leaves(x, compiled!, time).map(({ oid }) => oid)
+      return isReversed ? oids.reverse() : oids
+    }
+    const planned = new Set(parts.map(([oid]) => oid))
+    scope.builder.partitionReaches.push((x) =>
+      (latest > atPlanning ? leaves(x, beforeLocks) : [...planned]).flatMap((oid) => (planned.has(oid) ? { oid } : [])),
+    )
+    const scans = new Map((isReversed ? parts.toReversed() : parts).map(([oid, path]) => [oid, built(path)]))
+    if (scans.size === 1 && latest <= atPlanning) return [...scans.values()][0]
+    return combine(
+      scans,
+      latest > atPlanning ? (x) => leaves(x, atScan).flatMap((oid) => scans.get(oid) ?? []) : undefined,
+    )
+  }
+  const append =
+    (isNear?: AppendOptions['isNear']): Combine =>
+    (scans, choose) => {
+      const source = scope.source(rel.entry)
+      return new Append({ scans, choose, isNear, registers: source.kind === 'registers' ? source.byColumn : new Map() })
+    }
+  const any: Path = {
+    rows,
+    cost: sum(unordered, (path) => path.cost) / share,
+    startup: sum(unordered, (path) => path.startup) / share,
+    ordered: false,
+    build: () => build(unordered, false, append(nearness(rel, unordered))),
+  }
+  if (wanted === undefined || !ways.some(([, paths]) => paths.some(({ ordered }) => ordered))) return [any]
+
+  const isConcatenated = pruning !== undefined && hasRangesInOrder(rel, table, wanted)
+  const costs: Parts = ways.map(([oid, paths], i) => {
+    const ordered = paths.filter((path) => path.ordered)
+    return [oid, ordered.length > 0 ? cheapest(ordered) : afterSort(unordered[i][1])]
+  })
+  const isReversed = isConcatenated && wanted.keys[0].descending
+  const first = costs.at(isReversed ? -1 : 0)![1]
+  const buildInOrder = (): Operator => {
+    // Each scan computes the keys for itself, and nothing above may rely on that.
+    const { substitutions } = wanted.scope
+    wanted.scope.substitutions = new Map(substitutions)
+    const computations: Computation[] = []
+    const keys = sortKeys(wanted.scope, wanted.keys, computations)
+    wanted.scope.substitutions = substitutions
+    const sorted = (path: Path): Operator => {
+      const scan = computations.length === 0 ? built(path) : new Project(built(path), computations)
+      return path.ordered ? scan : new Sort(scan, keys, registerTypes(scope))
+    }
+    const parts: Parts = costs.map(([oid, path]) => [oid, { ...path, build: () => sorted(path) }])
+    return build(
+      parts,
+      isReversed,
+      isConcatenated ? append() : (scans, choose) => new MergeAppend([...scans.values()], keys, choose),
+    )
+  }
+  const startup = isConcatenated ? first.startup : sum(costs, (path) => path.startup + lookupCost) / share
   return [
+    any,
     {
-      rows: Math.max(
-        1e-6,
-        sum((p) => p.rows),
-      ),
-      cost: sum((p) => p.cost) / share,
-      startup: sum((p) => p.startup) / share,
-      ordered: false,
-      build: () => (pruned === undefined ? append(rel, parts, undefined) : pruned.build(parts)),
+      rows,
+      startup,
+      cost: Math.max(startup, sum(costs, (path) => path.cost) / share),
+      ordered: true,
+      build: buildInOrder,
     },
   ]
 }
 
-function append(rel: Rel, parts: Parts, pruning: AppendOptions['pruning']): Operator {
-  const scans = new Map(
-    parts.map(([oid, path]) => {
-      return [oid, built(path)]
-    }),
-  )
-  const all = parts.map(([oid]) => ({ oid }))
-  const fixed = pruning?.conditions.filter((c) => c.isFixed) ?? []
-  rel.scope.builder.partitionReaches.push((x) =>
-    fixed.length === 0 ? all : pruning!.router.leavesFor(keyTests(x, fixed)).filter(({ oid }) => scans.has(oid)),
-  )
-  const [only] = scans.values()
-  if (scans.size === 1 && (pruning?.conditions ?? []).every((c) => c.constant)) return only
-  const source = rel.scope.source(rel.entry)
-  return new Append({
-    scans,
-    pruning,
-    isNear: nearness(rel, parts),
-    registers: source.kind === 'registers' ? source.byColumn : new Map(),
-  })
+type Combine = (scans: AppendOptions['scans'], choose: AppendOptions['choose']) => Operator
+
+/** Returns the path with the cost of sorting its rows. It is not `ordered` yet. */
+function afterSort(path: Path): Path {
+  const cost = path.cost + sortCost(path.rows)
+  return { ...path, startup: cost, cost }
+}
+
+/** Whether the order starts with the table's range key, so that its partitions can be read one after another. */
+function hasRangesInOrder(rel: Rel, table: RelationDescriptor, { scope, keys }: Order): boolean {
+  const { catalog } = rel.scope.builder.context.names
+  const { strategy, parts } = table.partitioning!
+  const [key, ...more] = partitionKeyOf(table)
+  const isRange = ({ partitioning, partitionOf }: RelationDescriptor): boolean =>
+    partitioning === undefined && partitionOf!.bound.kind === 'range'
+  if (strategy !== 'range' || more.length > 0 || key.icuOrder !== undefined) return false
+  return sortsAs(rel, scope, keys[0].expr, key) && parts.every((oid) => isRange(catalog.relationOf(oid)))
 }
 
 /** Locality-optimized search, as in CockroachDB. Pages by OFFSET keep one order in all regions. */
@@ -88,41 +159,4 @@ function nearness({ scope: { builder, query } }: Rel, parts: Parts): AppendOptio
       return route?.nodes.some((node) => cluster.regionOf(node) === cluster.regionOf(cluster.nodeId)) === true
     })
   )
-}
-
-function pruning(
-  rel: Rel,
-  table: RelationDescriptor,
-  members: readonly Member[],
-  usable: readonly Condition[],
-): { readonly single: boolean; build(parts: Parts): Operator } {
-  const { context } = rel.scope.builder
-  const { catalog } = context.names
-  // Partitions may be divided by something else again.
-  const divided = [table, ...members.flatMap(({ access }) => ancestorsOf(catalog, access.descriptor))]
-  const keys = new Map(divided.flatMap(partitionKeyOf).map((k) => [exprKey(k.expr), k]))
-  // Levels that order one key by different collations share only its equality conditions.
-  const mixed = divided.flatMap(partitionKeyOf).some((k) => keys.get(exprKey(k.expr))!.icuOrder !== k.icuOrder)
-  const pruned = [...new Set(divided)].some((one) => hasOutdatedKeys(context, one)) ? [] : [...keys.values()]
-  const tests = (): KeyCondition[] =>
-    pruned.flatMap((key) => keyConditions(rel, usable, key)).filter((t) => !mixed || t.strategy === 3)
-  const fixed = new Set(tests().flatMap((t) => (t.strategy === 3 && !t.list ? [t.part] : [])))
-  return {
-    // With the key given only one partition is read.
-    single: partitionKeyOf(table).every((k) => fixed.has(exprKey(k.expr))),
-    build: (parts) => {
-      const router = new PartitionRouter(catalog, table, context.types)
-      const conditions = tests()
-      const known = keyTests(
-        undefined as never,
-        conditions.filter((c) => c.constant),
-      )
-      const possible = new Set(router.leavesFor(known).map((t) => t.oid))
-      return append(
-        rel,
-        parts.filter(([oid]) => possible.has(oid)),
-        conditions.length === 0 ? undefined : { router, conditions },
-      )
-    },
-  }
 }

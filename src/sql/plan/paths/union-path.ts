@@ -8,6 +8,7 @@ import { getOrInsert, knobs, probe } from '../../../base/index.ts'
 import { conjuncts, rowKey } from '../../bind/scope.ts'
 import { IndexUnion } from '../../execute/scan/index-union.ts'
 import { exprText } from '../expressions/expr-text.ts'
+import { acts } from '../expressions/volatility.ts'
 import { type Condition, condition, type Rel } from '../joins/rel.ts'
 import { built, type Path, rowCost } from './access-path.ts'
 
@@ -33,7 +34,7 @@ export function unionPath(
   byIndex: (conditions: readonly Condition[]) => Path | undefined,
 ): Path | undefined {
   if (!knobs.indexUnion) return undefined
-  if (or.expr.kind !== 'or' || or.hasSublink || or.volatile) return undefined
+  if (or.expr.kind !== 'or' || or.volatile || (or.hasSublink && acts(or.scope, or.expr))) return undefined
   const others = conditions.filter((c) => c !== or)
   const parts: Path[] = []
   for (const alternative of alternatives(or)) {

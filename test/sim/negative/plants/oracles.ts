@@ -44,7 +44,7 @@ export const oraclePlants: readonly Plant[] = [
   {
     name: 'switch-is-ignored',
     breaks: 'a fast path runs although its knob is off',
-    edits: [{ file: 'sql/plan/clauses/min-max.ts', find: 'if (!knobs.minMaxByIndex) return undefined', replace: '' }],
+    edits: [{ file: 'sql/plan/normalize/min-max.ts', find: 'if (!knobs.minMaxByIndex) return undefined', replace: '' }],
     wishes: {},
     test: 'test/knobs/knobs.test.ts',
     guards: /each fast path/,

@@ -1,0 +1,174 @@
+/**
+ * The normal form of a condition: negations stand at the leaves, and nothing remains that constants and parameters decide.
+ * These rules may treat NULL as false, so they apply only to a whole condition and to the operands of its ANDs and ORs.
+ */
+import { knobs, probe } from '../../../base/index.ts'
+import { conjuncts, exprKey, mapChildren } from '../../bind/scope.ts'
+import { conjunction } from '../../bind/view-target.ts'
+import { type OperatorRow, operatorByOid } from '../../functions/catalog-rows.ts'
+import type { BoolExpr, Expr, RowCompare } from '../../query.ts'
+import { boolOid } from '../../types/oids.ts'
+import { isFixed } from '../expressions/constant-folding.ts'
+import { containsSublink } from '../joins/rel.ts'
+import { decide } from '../parameter-values.ts'
+import type { PlanScope } from '../scope.ts'
+import { dropDecidedBranches } from './branches.ts'
+import { type Rule, rewrite } from './rule.ts'
+
+export const conditionRules: readonly Rule<Expr>[] = [
+  pushNot,
+  dropTruthTest,
+  allToAny,
+  notDistinctToEqual,
+  dropDecidedArms,
+  factorOr,
+  (scope, e) => (e.kind === 'and' || e.kind === 'or' ? undefined : dropDecidedBranches(scope, e)),
+]
+
+/** Returns the same object if it is normal already. */
+export function normalCondition(scope: PlanScope, condition: Expr): Expr {
+  for (let e = condition; ; ) {
+    if (e.kind === 'and' || e.kind === 'or')
+      e = flattened(mapChildren(e, (arg) => normalCondition(scope, arg)) as BoolExpr)
+    const next = rewrite(conditionRules, scope, e)
+    if (next === undefined) return e
+    e = next
+  }
+}
+
+function flattened(e: BoolExpr): BoolExpr {
+  if (!e.args.some(({ kind }) => kind === e.kind)) return e
+  return { ...e, args: e.args.flatMap((arg) => (arg.kind === e.kind ? (arg as BoolExpr).args : arg)) }
+}
+
+const not = (arg: Expr): Expr => ({ kind: 'not', arg, type: boolOid, typmod: -1 })
+const truth = (value: boolean): Expr => ({ kind: 'const', text: value ? 't' : 'f', type: boolOid, typmod: -1 })
+const isTrue = (e: Expr): boolean => e.kind === 'const' && e.text === 't'
+const isFalse = (e: Expr): boolean => e.kind === 'const' && e.text === 'f'
+
+const opposites = { '=': '<>', '<>': '=', '<': '>=', '>=': '<', '>': '<=', '<=': '>' } as const
+
+function negatorOf(operator: number | undefined): OperatorRow | undefined {
+  return operatorByOid(operatorByOid(operator ?? 0)?.negator ?? 0)
+}
+
+function negatedOperators(
+  test: RowCompare['test'],
+  operators: readonly number[],
+): Pick<RowCompare, 'test' | 'funcs' | 'operators'> | undefined {
+  const rows = operators.map(negatorOf)
+  if (!rows.every((row) => row !== undefined)) return undefined
+  return { test: opposites[test], funcs: rows.map(({ code }) => code), operators: rows.map(({ oid }) => oid) }
+}
+
+/** `NOT (a < 1 OR b IS NULL)` becomes `a >= 1 AND b IS NOT NULL`, which indexes and statistics understand. */
+function pushNot(_scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'not') return undefined
+  const { arg } = e
+  switch (arg.kind) {
+    case 'not':
+      return arg.arg
+    case 'and':
+    case 'or':
+      return { ...arg, kind: arg.kind === 'and' ? 'or' : 'and', args: arg.args.map(not) }
+    case 'isnull':
+      return arg.row ? undefined : { ...arg, negated: !arg.negated }
+    case 'booltest':
+    case 'distinct':
+      return { ...arg, negated: !arg.negated }
+    case 'func':
+    case 'anyall': {
+      const negator = negatorOf(arg.operator)
+      if (negator === undefined) return undefined
+      const call = { func: negator.code, operator: negator.oid }
+      return arg.kind === 'func' ? { ...arg, ...call } : { ...arg, ...call, any: !arg.any }
+    }
+    case 'rowcompare': {
+      const negated = negatedOperators(arg.test, arg.operators)
+      return negated && { ...arg, ...negated }
+    }
+    case 'sublink':
+      return arg.link === 'all' ? notAll(arg) : undefined
+    default:
+      return undefined
+  }
+}
+
+/** Returns the negation of `x <> ALL (query)`. */
+function notAll(e: Expr & { kind: 'sublink' }): Expr | undefined {
+  const negated = e.test === '<>' ? negatedOperators(e.test, e.operators!) : undefined
+  return negated && { ...e, ...negated, link: 'any' }
+}
+
+/** `x <> ALL (query)` becomes `NOT (x IN (query))`, which is hashed. */
+function allToAny(_scope: PlanScope, e: Expr): Expr | undefined {
+  const any = e.kind === 'sublink' && e.link === 'all' ? notAll(e) : undefined
+  return any && not(any)
+}
+
+/** `c IS TRUE`, `c = true`, `coalesce(c, false)` and `CASE WHEN c THEN true END` become `c`. An index may hold such a test of a column. */
+function dropTruthTest(_scope: PlanScope, e: Expr): Expr | undefined {
+  const [tested, value] = truthTest(e) ?? []
+  if (tested === undefined || tested.kind === 'var' || tested.type !== boolOid) return undefined
+  return value ? tested : not(tested)
+}
+
+/** Returns the operand, and the value that it must have. */
+function truthTest(e: Expr): readonly [Expr, boolean] | undefined {
+  if (e.kind === 'booltest') return e.negated || e.test === 'unknown' ? undefined : [e.arg, e.test === 'true']
+  if (e.kind === 'coalesce') return e.args.length === 2 && isFalse(e.args[1]) ? [e.args[0], true] : undefined
+  if (e.kind === 'case') {
+    const [{ when, then }] = e.whens
+    const isPlain = e.arg === undefined && e.whens.length === 1 && (e.otherwise === undefined || isFalse(e.otherwise))
+    return isPlain && isTrue(then) ? [when, true] : undefined
+  }
+  if (e.kind !== 'func' || e.args.length !== 2 || e.args[0].type !== boolOid) return undefined
+  const name = operatorByOid(e.operator ?? 0)?.name
+  const side = e.args.findIndex((arg) => isTrue(arg) || isFalse(arg))
+  return side < 0 || (name !== '=' && name !== '<>')
+    ? undefined
+    : [e.args[1 - side], isTrue(e.args[side]) === (name === '=')]
+}
+
+/** `a IS NOT DISTINCT FROM $1` becomes `a = $1` or `a IS NULL`, by the parameter's value. */
+function notDistinctToEqual(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'distinct' || !e.negated || operatorByOid(e.operator) === undefined) return undefined
+  const [arg, value] = isFixed(scope, e.left) ? [e.right, e.left] : [e.left, e.right]
+  const isNull = isFixed(scope, arg) ? undefined : decide(scope, value, 'is null', (v) => v === null)
+  if (isNull === undefined) return undefined
+  if (isNull) return { kind: 'isnull', arg, negated: false, row: false, type: boolOid, typmod: -1 }
+  return { kind: 'func', func: e.func, operator: e.operator, args: [e.left, e.right], type: boolOid, typmod: -1 }
+}
+
+/** `$1 IS NULL OR a = $1` becomes true or `a = $1`. The plan then assumes the outcome. */
+function dropDecidedArms(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'or' || isFixed(scope, e)) return undefined
+  const args: Expr[] = []
+  for (const arm of e.args) {
+    const parts = conjuncts(arm)
+    const outcomes = parts.map((part) => decide(scope, part))
+    if (outcomes.includes(false)) continue
+    const open = parts.filter((_, i) => outcomes[i] === undefined)
+    if (open.length === 0) return truth(true)
+    args.push(open.length === parts.length ? arm : conjunction(open)!)
+  }
+  if (args.length === e.args.length && args.every((arm, i) => arm === e.args[i])) return undefined
+  return args.length > 1 ? { ...e, args } : (args[0] ?? truth(false))
+}
+
+/** `(a AND b) OR (a AND c)` becomes `a AND (b OR c)`, which exposes join keys and filters. */
+function factorOr(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'or' || !knobs.orRewrites || e.args.length > knobs.maxFactoredOrArms) return undefined
+  if (!e.args.some(({ kind }) => kind === 'and')) return undefined
+  const arms = e.args.map((arm) => conjuncts(arm))
+  const keys = arms.map((arm) => new Set(arm.map(exprKey)))
+  const shared = arms[0].filter(
+    (part) => keys.every((arm) => arm.has(exprKey(part))) && !scope.isVolatile(part) && !containsSublink(part),
+  )
+  if (shared.length === 0) return undefined
+  probe('orRewrites')
+  const taken = new Set(shared.map(exprKey))
+  const rests = arms.map((arm) => conjunction(arm.filter((part) => !taken.has(exprKey(part)))))
+  // a OR (a AND b) is a.
+  return conjunction(rests.every((rest) => rest !== undefined) ? [...shared, { ...e, args: rests }] : shared)
+}

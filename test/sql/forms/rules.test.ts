@@ -1,0 +1,184 @@
+/** Each normalization rule, with the query before and after it, and the cases that it must leave alone. */
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { ParameterTypes } from '../../../src/sql/bind/context.ts'
+import { bindSelectNode } from '../../../src/sql/bind/select.ts'
+import { queryText } from '../../../src/sql/deparse/query.ts'
+import { parse } from '../../../src/sql/parse/parser.ts'
+import { normalize } from '../../../src/sql/plan/normalize/normalize.ts'
+import { lockList } from '../../../src/sql/plan/plan.ts'
+import { PlanScope } from '../../../src/sql/plan/scope.ts'
+import { lattice, postgres } from '../differential/databases.ts'
+
+const schema = `
+  create table t (id int primary key, a int, b int, price numeric, name text); create index on t (a);
+  insert into t select i, nullif(i % 50, 0), nullif(i % 7, 0), (array[1.0, 1.00, 2])[1 + i % 3], 'n' || i from generate_series(1, 500) i;
+  create table u (id int primary key, c int, code varchar unique);
+  insert into u values (1, 1, 'x'), (2, null, 'x '), (3, 1, null);
+  create function above(int) returns setof t language sql stable as 'select * from t where id > $1';
+  create function changing() returns setof t language sql as 'select * from t';
+  create function endless(int) returns setof int language sql stable as 'select 1';
+  create or replace function endless(int) returns setof int language sql stable as 'select * from endless($1 - 1) where $1 > 0';
+  analyze`
+
+let ours: Awaited<ReturnType<typeof lattice>>
+let theirs: Awaited<ReturnType<typeof postgres>>
+before(async () => {
+  ;[ours, theirs] = await Promise.all([lattice(), postgres()])
+  for (const side of [ours, theirs]) assert.equal((await side.ask(schema)).error, undefined)
+})
+after(() => Promise.all([ours.close(), theirs.close()]))
+
+function textOf(sql: string, isNormalized: boolean): string {
+  const session: any = ours.database.connect({
+    user: 'lattice',
+    database: 'lattice',
+    parameters: new Map(),
+    client: '',
+  })
+  try {
+    const context = session.bindContext(sql, new ParameterTypes([]))
+    const query = bindSelectNode(context, undefined, parse(sql)[0].node, true)
+    const builder = session.planBuilder(context)
+    builder.functionBodies = lockList(query, context.names.catalog, context).functionBodies
+    const scope = new PlanScope(builder, query, undefined)
+    const { query: shown } = isNormalized ? normalize(scope) : scope
+    // A removed join keeps its entry, and with it the table names before the columns.
+    return queryText(context, shown, { pretty: true, indent: 0, outer: [] }).replace(/\s+/g, ' ').replaceAll('t.', '')
+  } finally {
+    session.close()
+  }
+}
+
+const where = (before: string, after = before): [string, string] => [
+  `select id from t where ${before}`,
+  `select id from t where ${after}`,
+]
+const same = (text: string): [string, string] => [text, text]
+const join = (type: string, rest: string): string => `select t.id, c from t ${type} join u on u.id = t.a ${rest}`
+
+const rules: Record<string, readonly (readonly [before: string, after: string])[]> = {
+  pushNot: [
+    where('not (a < 5 or b is null)', 'a >= 5 and b is not null'),
+    where('not (a = any (array[1, null]))', 'a <> all (array[1, null])'),
+    where('not ((a, b) < (3, 2))', '(a, b) >= (3, 2)'),
+    where('not (a <> all (select c from u))', 'a in (select c from u)'),
+    where('not (row(a, b) is null)'),
+  ],
+  dropTruthTest: [
+    where('(a = 1) is true and coalesce(b = 2, false)', 'a = 1 and b = 2'),
+    where('(a = 1) = false', 'a <> 1'),
+    where('case when a = 1 then true else false end', 'a = 1'),
+    where('(a = 1) is not false'),
+    where('not coalesce(a = 1, false)'),
+  ],
+  allToAny: [where('a <> all (select c from u)', 'not a in (select c from u)')],
+  notDistinctToEqual: [
+    where('a is not distinct from 1', 'a = 1'),
+    where('a is not distinct from null::int', 'a is null'),
+    where('a is not distinct from b'),
+  ],
+  dropDecidedArms: [where('1 is null or (2 > 1 and a = 1)', 'a = 1'), where('a = 1 or 1 = 1', 'true')],
+  factorOr: [
+    where('(a = 1 and b = 1) or (a = 1 and b = 2)', 'a = 1 and (b = 1 or b = 2)'),
+    where('a = 1 or (a = 1 and b = 2)', 'a = 1'),
+  ],
+  dropDecidedBranches: [
+    where('case when false then b else a end = 1', 'a = 1'),
+    where('coalesce(null, a) = 1', 'a = 1'),
+    where('case when b = 1 then b when true then a end = 1'),
+  ],
+  inlineTableFunctions: [
+    ['select id from above(490) s', 'select id from lateral (select * from t where id > 490) s'],
+    same('select id from changing() s'),
+    same('select s from above(499) s'),
+    same('select * from endless(2) s'),
+  ],
+  moveHavingToWhere: [
+    [
+      'select count(*) from t group by a having a = 1 and sum(b) > 0',
+      'select count(*) from t where a = 1 group by a having sum(b) > 0',
+    ],
+    ['select count(*) from t group by price having price = 1', 'select count(*) from t where price = 1 group by price'],
+    same("select count(*) from t group by price having price::text <> '3'"),
+    same('select count(*) from t group by rollup (a) having a is null'),
+  ],
+  dropUnusedWindows: [['select id from t window w as (order by a)', 'select id from t']],
+  reduceOuterJoins: [
+    [join('left', 'where c + 1 > 1'), join('inner', 'where c + 1 > 1')],
+    [join('full', "where c = 1 or code = 'x '"), join('right', "where c = 1 or code = 'x '")],
+    same(join('left', 'where c = 1 or b = 1')),
+    same(join('left', 'where coalesce(c, 1) = 1')),
+    same(join('left', "where c <> all ('{}')")),
+  ],
+  removeUnusedJoins: [
+    ['select t.id from t left join u on u.id = t.a and c = 1', 'select t.id from t'],
+    same('select t.id from t left join u on c = t.a'),
+    same("select t.id from t left join u on code = 'x'::char(3)"),
+  ],
+  simplifySortKeys: [
+    ['select id from t where a = 1 order by a, case when true then id end', 'select id from t where a = 1 order by id'],
+    same('select id from t where a = b order by a, id'),
+  ],
+  minMaxByOrder: [
+    [
+      'select max(a) from t',
+      "select (select a as extreme from t where a is not null order by a desc limit '1'::bigint) as max",
+    ],
+    same('select max(b) from t'),
+  ],
+}
+
+for (const [name, cases] of Object.entries(rules))
+  test(name, async () => {
+    for (const [written, normal] of cases) {
+      assert.equal(textOf(written, true), textOf(normal, false))
+      const [actual, expected] = [await ours.ask(written), await theirs.ask(written)]
+      assert.deepEqual([actual.error, actual.rows.toSorted()], [undefined, expected.rows.toSorted()], written)
+    }
+  })
+
+test('filters and orders that enter a subquery keep its rows', async () => {
+  const grouped = '(select a, price, count(*) as n, sum(b) as total from t group by a, price)'
+  for (const text of [
+    `select a, n from ${grouped} s where a + 1 = 2 and total > 0 order by 1, 2`,
+    `select a, n from ${grouped} s where a is null order by 1, 2`,
+    'select * from (select distinct on (a) a, b from t order by a, b) s where b = 2 order by 1',
+    'select * from (select a, b, sum(id) over (partition by a) from t) s where a = 3 and b = 3 order by 1, 2',
+    'select * from (select a, count(*) from t group by rollup (a)) s where a is null order by 2',
+    'select * from (select a from t order by id limit 20) s where a > 15 order by 1',
+    'select * from (select a from t except all select c from u) s where a = 1',
+    'select * from (select a, rank() over (order by a desc) as n from t) s where n < 12 order by 2, 1',
+    'select * from (select row_number() over (order by id) as n from t) s where n < -1',
+    'select * from (select id, a from t union all select id, c from u) s order by a desc, id limit 25 offset 5',
+    'select a, id from t order by a nulls first, b desc, id limit 33',
+    'select id from t where (a, b) in (select c, c from u) order by 1',
+    'select id from u where exists (select from (select a from t union all select b from t) s where a = u.c) order by 1',
+  ]) {
+    const [actual, expected] = [await ours.ask(text), await theirs.ask(text)]
+    assert.deepEqual([actual.error, actual.rows], [undefined, expected.rows], text)
+  }
+})
+
+test('no condition sees a row that a barrier or a policy hides', async () => {
+  const { error } = await ours.ask(`create role stranger; grant select, update on t to stranger;
+    create view halves with (security_barrier) as select id, a, 100 / (a - 7) as part from t where a::text <> '7' group by id;
+    create view twice with (security_barrier) as select a from t where a::text <> '7' union all select c from u;
+    grant select on halves, twice to stranger; alter table t enable row level security;
+    create policy seen on t for select using (a::text <> '7'); create policy changed on t for update using (true);
+    set role stranger`)
+  assert.equal(error, undefined)
+  for (const text of [
+    'select count(*) from halves where part = 100',
+    'select count(*) from halves where 100 / (a - 7) = 100',
+    'select count(*) from twice where not (100 / (a - 7) <> 100)',
+    'select count(*) from above(0) where 100 / (a - 7) = 100',
+    'select count(*) from (select a from t group by a, id) s where 100 / (a - 7) = 100',
+  ])
+    assert.deepEqual((await ours.ask(text)).rows, [['10']], text)
+  // The condition reads the row as it was written, so the SELECT policy applies.
+  const changed = await ours.ask(
+    'update t set b = 0 where true or id = 1; reset role; select count(*) from t where b = 0',
+  )
+  assert.deepEqual(changed.rows, [['480']])
+})

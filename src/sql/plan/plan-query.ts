@@ -23,10 +23,10 @@ import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
 import { distinctRows, sortsBeforeDistinct } from './clauses/distinct.ts'
-import { fromPath } from './clauses/from-path.ts'
+import { fromPath, partialSort } from './clauses/from-path.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
 import { planLateColumns } from './clauses/late-columns.ts'
-import { firstRows, inputOrder, rowGoal, streamsWindow } from './clauses/row-goals.ts'
+import { inputOrder, rowGoal } from './clauses/row-goals.ts'
 import { prepareSetQuery } from './clauses/set-operation-plan.ts'
 import { planWindows } from './clauses/window-plan.ts'
 import { planCommonTables } from './clauses/with-plan.ts'
@@ -171,13 +171,6 @@ export function afterLimit(scope: PlanScope, input: Estimate): Estimate {
   return { rows: Math.max(1e-6, rows), startup, cost }
 }
 
-/** Of rows in the order of the keys: those that may be within the limit, once they are sorted by further keys as well. */
-function candidates(scope: PlanScope, input: Operator, keys: readonly SortItem[]): Operator {
-  const limit = withTies(scope, input, keys, compile(scope, firstRows(scope)!).eval, undefined)
-  limit.estimate = limited(rowGoal(scope, undefined), undefined)
-  return limit
-}
-
 /** @param order that of the input's rows */
 function planSelect(
   scope: PlanScope,
@@ -194,11 +187,12 @@ function planSelect(
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
   }
   if (query.windows.length > 0) {
-    if (sorted && !streamsWindow(scope)) operator = candidates(scope, operator, order)
     const keys = query.windows.flatMap((w) => [...w.partitionBy, ...w.orderBy.map((o) => o.expr)])
     const windows = planWindows(scope, query.hasSrf ? planSets(scope, operator, keys) : operator, order)
     operator = windows.operator
     sorted = query.distinct === undefined && !query.hasSrf && startsWith(windows.order, query.orderBy)
+    if (!sorted && order.length > 0) operator = partialSort(scope, operator, query.orderBy, order.length)
+    sorted ||= order.length > 0
   }
   const marked = query.marks.length > 0
   const keys = query.orderBy

@@ -78,6 +78,10 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
     where('a is not distinct from null::int', 'a is null'),
     where('a is not distinct from b'),
   ],
+  liftOuterConditions: [
+    where('exists (select from u where c = b and a = 1)', 'a = 1 and exists (select from u where c = b)'),
+    where('not exists (select from u where c = b and a = 1)'),
+  ],
   dropDecidedArms: [where('1 is null or (2 > 1 and a = 1)', 'a = 1'), where('a = 1 or 1 = 1', 'true')],
   factorOr: [
     where('(a = 1 and b = 1) or (a = 1 and b = 2)', 'a = 1 and (b = 1 or b = 2)'),
@@ -150,6 +154,8 @@ test('filters and orders that enter a subquery keep its rows', async () => {
     'select * from (select a from t except all select c from u) s where a = 1',
     'select * from (select a, rank() over (order by a desc) as n from t) s where n < 12 order by 2, 1',
     'select * from (select row_number() over (order by id) as n from t) s where n < -1',
+    'select * from (select id, dense_rank() over (order by a) as n, sum(b) over (order by a) from t) s where n = 2 order by 1',
+    'select id, sum(b) over (order by a), lead(a) over (order by a) > 0 from t order by a, id desc limit 15',
     'select * from (select id, a from t union all select id, c from u) s order by a desc, id limit 25 offset 5',
     'select a, id from t order by a nulls first, b desc, id limit 33',
     'select id from t where (a, b) in (select c, c from u) order by 1',

@@ -74,7 +74,13 @@ export function fromPath(scope: PlanScope, keys: readonly SortItem[], goal: numb
   return unordered
 }
 
-function partialSort(scope: PlanScope, input: Operator, keys: readonly SortItem[], sortedKeys: number): Operator {
+/** @param sortedKeys the leading keys by which the input is sorted */
+export function partialSort(
+  scope: PlanScope,
+  input: Operator,
+  keys: readonly SortItem[],
+  sortedKeys: number,
+): Operator {
   const { query, builder } = scope
   const computations: Computation[] = []
   const columns = sortKeys(scope, keys, computations)

@@ -10,7 +10,7 @@ import { isGrouped } from '../normalize/clauses.ts'
 import { startsWith } from '../normalize/push-down.ts'
 import type { PlanScope } from '../scope.ts'
 import { ordersDuplicatesTogether } from './distinct.ts'
-import { isRanking, windowCalls, windowOrder } from './window-plan.ts'
+import { windowCalls, windowOrder } from './window-plan.ts'
 
 /**
  * Estimates the rows that are read before LIMIT and OFFSET. An unknown limit is taken for a page.
@@ -37,7 +37,7 @@ export function firstRows(scope: PlanScope): Expr | undefined {
 export function inputOrder(scope: PlanScope, hasGoal: boolean): readonly SortItem[] {
   const { query } = scope
   if (query.hasSrf) return []
-  if (query.windows.length > 0) return hasGoal && isPagedWindow(scope) ? windowOrder(query.windows[0]) : []
+  if (query.windows.length > 0) return hasGoal && streamsWindow(scope) ? windowOrder(query.windows[0]) : []
   if (isGrouped(query) && !(hasGoal && isPageOfGroups(query))) return []
   return query.distinct === undefined || (hasGoal && ordersDuplicatesTogether(query)) ? query.orderBy : []
 }
@@ -48,31 +48,22 @@ function isPageOfGroups({ groupBy, groupingSets, orderBy }: Query): boolean {
   return groupBy.every((key) => key.kind === 'var' && orderBy.some((o) => sameExpr(o.expr, key)))
 }
 
-/** Whether the query's only window returns each row as it arrives, in the order of ORDER BY. */
+/** Whether the query's only window returns rows before it has read all, in the order in which ORDER BY begins. */
 export function streamsWindow(scope: PlanScope): boolean {
-  const { windows, orderBy } = scope.query
-  return startsWith(windowOrder(windows[0]), orderBy) && isRanking(scope, windows[0], windowCalls(scope.query))
-}
-
-/** Whether the first output rows of the query's only window depend only on its first input rows, and on their peers. */
-function isPagedWindow(scope: PlanScope): boolean {
   const { query } = scope
-  const [window] = query.windows
-  if (!knobs.limitPushdown || query.windows.length !== 1 || query.distinct !== undefined || isGrouped(query))
-    return false
+  const [window, second] = query.windows
+  if (!knobs.limitPushdown || second !== undefined || query.distinct !== undefined || isGrouped(query)) return false
   const keys = windowOrder(window)
+  if (keys.length === 0 && query.orderBy.length > 0) return false
   if (!startsWith(query.orderBy, keys.slice(0, query.orderBy.length))) return false
-  if (keys.some(({ expr }) => scope.isVolatile(expr))) return false
-  const frameLooksBack = window.frame.end.kind === 'current' || window.frame.end.kind === 'preceding'
-  const looksBack = (call: WindowCall): boolean => {
-    const { name } = functionRow(scope.builder.context, call.func)!
-    if (call.aggregate || name.endsWith('_value')) return frameLooksBack
-    return (
-      /^(row_number|rank|dense_rank)$/.test(name) ||
-      (name === 'lag' && (call.args.length < 2 || (rowsAsked(call.args[1]) ?? -1) >= 0))
-    )
+  const { frame, orderBy, partitionBy } = window
+  const frameEnds = frame.end.kind !== 'unbounded following' && (orderBy.length > 0 || frame.mode === 'rows')
+  const streams = ({ func, aggregate }: WindowCall): boolean => {
+    const { name } = functionRow(scope.builder.context, func)!
+    return aggregate || name.endsWith('_value') ? frameEnds : !/^(percent_rank|cume_dist|ntile)$/.test(name)
   }
-  const isPaged = streamsWindow(scope) || (firstRows(scope) !== undefined && windowCalls(query).every(looksBack))
+  if (keys.some(({ expr }) => scope.isVolatile(expr))) return false
+  const isPaged = partitionBy.length > 0 || windowCalls(query).every(streams)
   if (isPaged) probe('limitPushdown')
   return isPaged
 }

@@ -37,12 +37,12 @@ export function windowOrder({ partitionBy, orderBy }: Window): SortItem[] {
 }
 
 /** Whether the calls only number the rows. An invalid offset is an error, even where no function looks at the frame. */
-export function isRanking(scope: PlanScope, { frame }: Window, calls: readonly WindowCall[]): boolean {
+function isRanking(scope: PlanScope, { frame }: Window, calls: readonly WindowCall[]): boolean {
   const hasOffset = frame.start.offset !== undefined || frame.end.offset !== undefined
   return !hasOffset && calls.every((call) => rankingKind(scope, call) >= 0)
 }
 
-function rankingKind(scope: PlanScope, { aggregate, func }: WindowCall): number {
+export function rankingKind(scope: PlanScope, { aggregate, func }: WindowCall): number {
   return aggregate ? -1 : rankingFunctions.indexOf(functionRow(scope.builder.context, func)!.name)
 }
 

@@ -4,13 +4,17 @@ import type { Rights } from '../../catalog/privileges.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { Filter } from '../../execute/operators/basic.ts'
 import { Rename } from '../../execute/operators/rename.ts'
-import type { Query, SortItem } from '../../query.ts'
+import { RunCondition } from '../../execute/operators/run-condition.ts'
+import type { Expr, Query, SortItem, Var } from '../../query.ts'
 import { isCorrelated } from '../correlation.ts'
-import { selectivity } from '../cost/estimate.ts'
+import { rowsExpected, selectivity } from '../cost/estimate.ts'
+import { limited } from '../cost/plan-estimates.ts'
+import { compile } from '../expressions/compile.ts'
+import { exprText } from '../expressions/expr-text.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import { planSubquery } from '../modify/write-subquery.ts'
 import { isGrouped } from '../normalize/clauses.ts'
-import { restated, withFilter, withOrder } from '../normalize/push-down.ts'
+import { rankBound, restated, withFilter, withOrder } from '../normalize/push-down.ts'
 import { compileAll, type Order, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
 import { type PreparedQuery, prepareQuery } from '../plan-query.ts'
@@ -18,8 +22,9 @@ import { isDiscreet } from './barrier.ts'
 import type { Item } from './join-order.ts'
 import { type Condition, type Rel, subset } from './rel.ts'
 
-/** The cost of starting a subquery again. One with effects should not run for each row of a join. */
-const [startCost, volatileStartCost] = [20 * rowCost, 100]
+const startCost = 20 * rowCost
+/** A subquery with effects must not run again for each row of a join, unless it is LATERAL. */
+const repetitionCost = 1e10
 
 /** The subquery with some conditions inside it. */
 class Variant {
@@ -28,6 +33,8 @@ class Variant {
   /** By a further condition. */
   readonly narrower = new Map<Condition, Variant>()
   prepared: PreparedQuery | undefined = undefined
+  /** Set if a condition ends its rows early. */
+  stop: { readonly rank: Var; readonly bound: Expr; readonly text: () => string } | undefined = undefined
 
   constructor(query: Query, pushed: readonly Condition[]) {
     this.query = query
@@ -49,27 +56,36 @@ export function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined
       const isSafe =
         c.rels.has(rel) && !acts(c.scope, c.expr) && (!isBarrier || isDiscreet(c.scope, c.expr, new Set([rel])))
       const filter = takesFilters && isSafe ? restated(rel, c.scope, c.expr) : undefined
+      const stop = filter && c.rels.size === 1 && !variant.stop ? rankBound(rel, variant.query, filter) : undefined
+      if (stop !== undefined)
+        return Object.assign(new Variant(variant.query, variant.pushed), {
+          stop: { ...stop, text: () => exprText(c.scope, c.expr) },
+        })
       const narrow = filter && withFilter(rel, variant.query, filter, isBarrier)
       if (narrow === undefined) return variant
       if (!hasEffects) probe('subqueryPushdown')
-      return new Variant(narrow, [...variant.pushed, c])
+      return Object.assign(new Variant(narrow, [...variant.pushed, c]), { stop: variant.stop })
     })
+  const takenOf = ({ stop }: Variant): number | undefined => stop && (rowsExpected(scope, stop.bound) ?? 100)
   const prepare = (variant: Variant): PreparedQuery =>
-    (variant.prepared ??= prepareQuery(builder, variant.query, scope, reader))
+    (variant.prepared ??= prepareQuery(builder, variant.query, scope, reader, takenOf(variant)))
   /** Subqueries within subqueries would multiply their variants. */
   const mayVary = (): boolean => !hasEffects && ++builder.subqueryVariants <= knobs.maxSubqueryVariants
 
-  const pathOf = ({ query: planned, pushed }: Variant, prepared: PreparedQuery, tests: readonly Condition[]): Path => {
-    const estimate = prepared.estimate()
+  const pathOf = (variant: Variant, prepared: PreparedQuery, tests: readonly Condition[], isRepeated = false): Path => {
+    const { query: planned, pushed, stop } = variant
+    const estimate = stop === undefined ? prepared.estimate() : limited(takenOf(variant), 0)(prepared.estimate())
     const kept = tests.reduce((rows, c) => (pushed.includes(c) ? rows : rows * selectivity(c)), estimate.rows)
-    const start = hasEffects ? volatileStartCost : startCost
+    const start = hasEffects && isRepeated && rel.needs.size === 0 ? repetitionCost : startCost
     const scan = (): Operator => {
       const { operator, outputs } = planSubquery(scope, planned, reader, prepared.build)
       const source = scope.source(rel.entry)
       if (source.kind !== 'registers') throw new Error('a merged subquery has no paths')
       const renamed = new Rename(operator, source.byColumn, outputs)
       renamed.estimate = (input) => input
-      return renamed
+      if (stop === undefined) return renamed
+      const bound = { eval: compile(scope, stop.bound).eval, text: stop.text() }
+      return new RunCondition(renamed, scope.register(rel.entry, stop.rank.column), bound)
     }
     return {
       rows: Math.max(1e-6, kept),
@@ -81,6 +97,7 @@ export function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined
   }
 
   const inOrder = (variant: Variant, tests: readonly Condition[], order: Order): Path[] => {
+    if (variant.stop !== undefined) return []
     const keys: SortItem[] = []
     for (const key of order.keys) {
       const expr = acts(order.scope, key.expr) ? undefined : restated(rel, order.scope, key.expr)
@@ -105,7 +122,9 @@ export function subqueryPaths(rel: Rel, query: Query, reader: Rights | undefined
     const joined = hasEffects ? own : tests.filter((c) => c.rels.size > 1).reduce(narrowed, own)
     const variants = joined !== own && (joined.prepared !== undefined || mayVary()) ? [own, joined] : [own]
     const ordered = order === undefined ? [] : inOrder(variants.at(-1)!, tests, order)
-    return ordered.length > 0 ? ordered : variants.map((variant) => pathOf(variant, prepare(variant), tests))
+    return ordered.length > 0
+      ? ordered
+      : variants.map((variant) => pathOf(variant, prepare(variant), tests, available.size > 0))
   }
   return isVolatile || isCorrelated(scope, query) ? paths : withAutomaticIndex(rel, paths, false)
 }

@@ -3,13 +3,14 @@
  * These rules may treat NULL as false, so they apply only to a whole condition and to the operands of its ANDs and ORs.
  */
 import { knobs, probe } from '../../../base/index.ts'
-import { conjuncts, exprKey, mapChildren } from '../../bind/scope.ts'
+import { conjuncts, exprKey, mapChildren, raise, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { type OperatorRow, operatorByOid } from '../../functions/catalog-rows.ts'
 import type { BoolExpr, Expr, RowCompare } from '../../query.ts'
 import { boolOid } from '../../types/oids.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { containsSublink } from '../joins/rel.ts'
+import { isJoinable } from '../joins/semi-join.ts'
 import { decide } from '../parameter-values.ts'
 import type { PlanScope } from '../scope.ts'
 import { dropDecidedBranches } from './branches.ts'
@@ -20,6 +21,7 @@ export const conditionRules: readonly Rule<Expr>[] = [
   dropTruthTest,
   allToAny,
   notDistinctToEqual,
+  liftOuterConditions,
   dropDecidedArms,
   factorOr,
   (scope, e) => (e.kind === 'and' || e.kind === 'or' ? undefined : dropDecidedBranches(scope, e)),
@@ -138,6 +140,17 @@ function notDistinctToEqual(scope: PlanScope, e: Expr): Expr | undefined {
   if (isNull === undefined) return undefined
   if (isNull) return { kind: 'isnull', arg, negated: false, row: false, type: boolOid, typmod: -1 }
   return { kind: 'func', func: e.func, operator: e.operator, args: [e.left, e.right], type: boolOid, typmod: -1 }
+}
+
+/** `EXISTS (… WHERE b AND t.a = 1)` becomes `t.a = 1 AND EXISTS (… WHERE b)`, which an index of `t` may serve. */
+function liftOuterConditions(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'sublink' || e.link !== 'exists' || !isJoinable(e.query)) return undefined
+  const parts = conjuncts(e.query.where)
+  const isOuter = (part: Expr): boolean => !usesLevel(part, 0) && usesLevel(part, 1) && !containsSublink(part)
+  const lifted = parts.filter((part) => isOuter(part) && !scope.isVolatile(part))
+  if (lifted.length === 0) return undefined
+  const query = { ...e.query, where: conjunction(parts.filter((part) => !lifted.includes(part))) }
+  return conjunction([...lifted.map((part) => raise(part, -1, 1)), { ...e, query }])
 }
 
 /** `$1 IS NULL OR a = $1` becomes true or `a = $1`. The plan then assumes the outcome. */

@@ -6,16 +6,14 @@
  * The parent still tests each filter, so a subquery may apply one to only some of its branches.
  */
 
-import { functionRow } from '../../bind/calls.ts'
 import { deriveAll, outputsOf } from '../../bind/collation.ts'
 import { spend } from '../../bind/effort.ts'
 import { contains } from '../../bind/function-call.ts'
-import { conjuncts, mapChildren, repeated, sameExpr } from '../../bind/scope.ts'
+import { conjuncts, mapChildren, repeated, sameExpr, someChild } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
-import type { Expr, Query, SetOperation, SortItem } from '../../query.ts'
-import { rowsAsked } from '../cost/estimate.ts'
-import { isFixed } from '../expressions/constant-folding.ts'
+import type { Expr, Query, SetOperation, SortItem, Var } from '../../query.ts'
+import { rankingKind } from '../clauses/window-plan.ts'
 import { acts } from '../expressions/volatility.ts'
 import { containsSublink, getRel, type Rel, relsOf } from '../joins/rel.ts'
 import { equal } from '../paths/key-bounds.ts'
@@ -108,8 +106,7 @@ export function withFilter(outputs: Outputs, query: Query, filter: Expr, isBarri
   spend(20)
   const scope = new PlanScope(outputs.scope.builder, query, outputs.scope)
   const test = inside(outputs, scope, filter, isBarrier)
-  if (test === undefined || contains(test, 'agg')) return undefined
-  if (contains(test, 'window')) return withRankLimit(scope, test)
+  if (test === undefined || contains(test, 'agg') || contains(test, 'window')) return undefined
   const keepsGroupsOf = (keys: readonly Expr[]): boolean =>
     keepsGroups(scope, test, (e) => keys.some((key) => sameExpr(key, e)))
   const all = (): Expr[] => outputsOf(query).map(({ expr }) => expr)
@@ -128,26 +125,24 @@ export function withFilter(outputs: Outputs, query: Query, filter: Expr, isBarri
   return { ...query, where: conjunction([...conjuncts(query.where), test]) }
 }
 
-/** `row_number() OVER (ORDER BY a) <= 10` becomes `ORDER BY a LIMIT 10`. For `rank` the limit includes ties. */
-function withRankLimit(scope: PlanScope, test: Expr): Query | undefined {
-  const { query } = scope
-  if (test.kind !== 'func' || query.windows.length !== 1 || query.orderBy.length > 0) return undefined
-  const [{ partitionBy, orderBy }] = query.windows
-  const side = test.args.findIndex(({ kind }) => kind === 'window')
-  const [call, bound] = [test.args[side], test.args[1 - side]]
-  if (call?.kind !== 'window' || partitionBy.length > 0 || query.distinct !== undefined || query.hasSrf)
-    return undefined
-  const operator = side === 0 ? test.operator : operatorByOid(test.operator ?? 0)?.commutator
-  if (!familiesOf(operator ?? 0).some(({ method, strategy }) => method === 403 && strategy <= equal)) return undefined
-  const name = call.aggregate ? undefined : functionRow(scope.builder.context, call.func)?.name
-  if (name !== 'row_number' && (name !== 'rank' || orderBy.length === 0)) return undefined
-  if (!isInteger(bound.type) || !isFixed(scope, bound)) return undefined
-  const zero: Expr = { kind: 'const', text: '0', type: bound.type, typmod: -1 }
-  const isCount = bound.kind === 'const' && (rowsAsked(bound) ?? -1) >= 0
-  const limit: Expr = isCount
-    ? bound
-    : { kind: 'minmax', greatest: true, args: [bound, zero], type: bound.type, typmod: -1 }
-  return { ...query, orderBy, limit, withTies: name === 'rank' }
+/** If a filter such as `n <= 10` bounds an output that numbers the subquery's rows in their order, returns its two sides. */
+export function rankBound(
+  { scope, entry }: Outputs,
+  query: Query,
+  filter: Expr,
+): { rank: Var; bound: Expr } | undefined {
+  const [window, second] = query.windows
+  if (filter.kind !== 'func' || window?.partitionBy.length !== 0 || second !== undefined) return undefined
+  if (query.distinct !== undefined || query.hasSrf || !startsWith(window.orderBy, query.orderBy)) return undefined
+  const isOutput = (e: Expr): e is Var => e.kind === 'var' && e.up === 0 && e.entry === entry
+  const readsOutput = (e: Expr): boolean => isOutput(e) || someChild(e, readsOutput)
+  const side = filter.args.findIndex(isOutput)
+  const [rank, bound] = [filter.args[side], filter.args[1 - side]]
+  const operator = side === 0 ? filter.operator : operatorByOid(filter.operator ?? 0)?.commutator
+  const isUpper = familiesOf(operator ?? 0).some(({ method, strategy }) => method === 403 && strategy <= equal)
+  if (side < 0 || !isUpper || !isOutput(rank) || !isInteger(bound.type) || readsOutput(bound)) return undefined
+  const call = outputsOf(query)[rank.column - 1].expr
+  return call.kind === 'window' && rankingKind(scope, call) >= 0 ? { rank, bound } : undefined
 }
 
 /** Returns the subquery sorted by keys over its outputs: itself if it has that order, and undefined if it cannot take it. */

@@ -19,7 +19,7 @@ const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'p
 
 /**
  * The libraries of src/ that the bundles include. They are devDependencies, because an install from git takes the checkout's
- * `dependencies`. Those have binaries or, in the case of jsts, are read as a file.
+ * `dependencies`. Those have binaries or, in the case of jsts and multilingual-stemmer, are read as files.
  */
 export const bundled: readonly string[] = [
   '@aws-sdk/credential-provider-node',

@@ -3,12 +3,14 @@
  *
  *   english   asciiword "Foxes" → english_stem → fox       "the" → a stop word       uint "12" → simple → 12
  *
- * English, Finnish and French stems are ours; those of other languages come with a package that is loaded when the first word asks for one.
+ * English, Finnish and French stems are ours; those of other languages come from two packages, each loaded on first use.
+ * The newer one follows Snowball 3, which differs from PostgreSQL in many of the older one's languages.
  *
  * Not here: cutting texts into tokens (tokens.ts).
  */
 import { createRequire } from 'node:module'
 import { DbError, knobs } from '../../base/index.ts'
+import { loadWasmPackage } from '../../io/node/wasm-package.ts'
 import pgTsConfig from '../catalog/data/pg_ts_config.json' with { type: 'json' }
 import pgTsConfigMap from '../catalog/data/pg_ts_config_map.json' with { type: 'json' }
 import pgTsDict from '../catalog/data/pg_ts_dict.json' with { type: 'json' }
@@ -48,12 +50,38 @@ interface Stemmers {
   algorithms(): string[]
 }
 
+interface NewerStemmers {
+  readonly Languages: Readonly<Record<string, number>>
+  readonly Stemmer: new (language: number) => { stem(word: string): string }
+}
+
 let stemmers: Stemmers | undefined
+let newerStemmers: NewerStemmers | undefined
+const newerLanguages = ['greek', 'hindi', 'indonesian', 'nepali', 'serbian', 'yiddish']
+
+function newerStemmer(language: string): Stemmer {
+  newerStemmers ??= loadWasmPackage('multilingual-stemmer', 'dist/browser/index') as NewerStemmers
+  const stemmer = new newerStemmers.Stemmer(newerStemmers.Languages[language[0].toUpperCase() + language.slice(1)])
+  return (word) => stemmer.stem(word)
+}
+
+const oldLithuanianEnding = /er(ia|iai|ie|imi|ims|s|yje|ys|yse|į|ų)$/
+
+/** PostgreSQL still removes the endings of "sesuo". One that Snowball 3 removes stands in for them. */
+function lithuanian(stem: Stemmer): Stemmer {
+  return (word) => {
+    const base = word.replace(oldLithuanianEnding, '')
+    const shorter = base === word ? undefined : stem(base + (word.length - base.length > 3 ? 'ėmis' : 'ėms'))
+    return shorter !== undefined && shorter.length <= base.length ? shorter : stem(word)
+  }
+}
 
 function stemmerOf(language: string): Stemmer {
   if (language === 'english') return stemEnglish
   if (language === 'finnish') return stemFinnish
   if (language === 'french') return stemFrench
+  if (language === 'lithuanian') return lithuanian(newerStemmer(language))
+  if (newerLanguages.includes(language)) return newerStemmer(language)
   stemmers ??= createRequire(import.meta.url)('snowball-stemmers') as Stemmers
   if (!stemmers.algorithms().includes(language))
     throw new DbError('feature_not_supported', `text search dictionary "${language}_stem" is not supported`)

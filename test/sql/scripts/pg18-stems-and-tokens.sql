@@ -4,6 +4,10 @@ select to_tsvector('french', 'continuation maintenaient malheureusement premièr
 
 select to_tsvector('finnish', 'šakkia tšekkiläinen pašša pašaa kalašia džonkkeja maharadža taloissammekin kauniimmat suurempia huoneeseen maiden kirjakseni 1900')
 
+select to_tsvector(language::regconfig, words) from (values ('greek', 'Ανθρώπους γράφοντας παιδιά'), ('hindi', 'लड़कियों किताबें खेलता'),
+  ('indonesian', 'membacakan pekerjaannya bukukah'), ('lithuanian', 'namuose kompiuteryje seserį medžiai algeria ers'), ('nepali', 'किताबहरू गरेको'),
+  ('serbian', 'књигама gradovima najlepši'), ('yiddish', 'געשריבן קינדער')) v (language, words)
+
 set client_min_messages = warning
 
 select n, to_tsvector('simple', 'before ' || replace(t, '#', repeat(u, 2100)) || ' after') from (values (1, '#', 'é'), (2, '#', '7'), (3, '#', 'a1'),

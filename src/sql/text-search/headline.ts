@@ -88,7 +88,12 @@ interface RenderedToken extends Token {
   readonly output: string
 }
 
-function tokenize(configuration: Configuration, text: string, terms: WordNode[], options: Options): RenderedToken[] {
+function tokenize(
+  configuration: Configuration,
+  text: string,
+  terms: readonly WordNode[],
+  options: Options,
+): RenderedToken[] {
   const tokens: RenderedToken[] = []
   let position = 0
   readShortTokens(text, undefined, (kind, written) => {

@@ -3,6 +3,7 @@
  * consecutive hits satisfies the query on its own.
  */
 import { charge } from '../../base/index.ts'
+import { lastParsed } from '../regexp/parse-cache.ts'
 import { nodesOf, type QueryNode, type WordNode } from '../types/string/tsquery.ts'
 import { type Document, matchesNode } from './match.ts'
 
@@ -13,10 +14,13 @@ export interface Hit {
   readonly place: number
 }
 
-export function termsOf(root: QueryNode | undefined): WordNode[] {
-  const nodes = nodesOf(root)
-  charge(nodes.length)
-  return nodes.filter((node): node is WordNode => node.kind === 'word')
+/** A query is usually the same in every row. */
+const wordsOf = lastParsed((root: QueryNode) => nodesOf(root).filter((node): node is WordNode => node.kind === 'word'))
+
+export function termsOf(root: QueryNode | undefined): readonly WordNode[] {
+  const words = root === undefined ? [] : wordsOf(root)
+  charge(2 * words.length)
+  return words
 }
 
 /** Returns how many items of an ascending list are below `bound`. */

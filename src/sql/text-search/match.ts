@@ -10,7 +10,7 @@
  */
 import { charge } from '../../base/index.ts'
 import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
-import { type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
+import { type Lexeme, type Places, positionOf, Term, type TsVector, weightOf } from '../types/string/tsvector.ts'
 
 /** Where words stand: a tsvector, or a part of one. */
 export interface Document {
@@ -23,16 +23,13 @@ export interface Document {
 export const hasWeight = (place: number, { weights }: WordNode): boolean =>
   weights === 0 || (weights & (1 << weightOf(place))) !== 0
 
-/** Calls `take` for each word of the vector that the query's word means, until it answers true. */
-export function someWord(vector: TsVector, word: WordNode, take: (index: number) => boolean): boolean {
-  const { words } = vector
-  for (let i = vector.find(word.text); i < words.length; i++) {
-    if (word.prefix ? !words[i].startsWith(word.text) : words[i] !== word.text) return false
-    charge(1)
-    if (take(i)) return true
-    if (!word.prefix) return false
-  }
-  return false
+const terms = new WeakMap<WordNode, Term>()
+
+/** Returns the lexemes that a query's word matches. A prefix may match several. */
+export function lexemesOf(vector: TsVector, word: WordNode): readonly Lexeme[] {
+  let term = terms.get(word)
+  if (term === undefined) terms.set(word, (term = new Term(word.text, word.prefix)))
+  return vector.lexemes(term)
 }
 
 class VectorDocument implements Document {
@@ -43,20 +40,17 @@ class VectorDocument implements Document {
   }
 
   has(word: WordNode): boolean {
-    return someWord(this.#vector, word, (i) => {
-      const places = this.#vector.places[i]
-      return word.weights === 0 || places === undefined || places.some((p) => hasWeight(p, word))
-    })
+    for (const { places } of lexemesOf(this.#vector, word))
+      if (word.weights === 0 || places === undefined || places.some((p) => hasWeight(p, word))) return true
+    return false
   }
 
   positions(word: WordNode): readonly number[] | undefined {
     const found: Places[] = []
-    const unknown = someWord(this.#vector, word, (i) => {
-      const places = this.#vector.places[i]
-      if (places !== undefined) found.push(word.weights === 0 ? places : places.filter((p) => hasWeight(p, word)))
-      return places === undefined
-    })
-    if (unknown) return undefined
+    for (const { places } of lexemesOf(this.#vector, word)) {
+      if (places === undefined) return undefined
+      found.push(word.weights === 0 ? places : places.filter((p) => hasWeight(p, word)))
+    }
     for (const places of found) charge(4 * places.length)
     if (found.length === 1) return found[0].map(positionOf)
     return [...new Set(found.flat().map(positionOf))].sort((a, b) => a - b)

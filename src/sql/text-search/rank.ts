@@ -18,7 +18,7 @@ import { compareText } from '../types/string/code-points.ts'
 import type { QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
 import { maxPosition, type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
 import { HitIndex, termsOf } from './hits.ts'
-import { hasWeight, someWord } from './match.ts'
+import { hasWeight, lexemesOf } from './match.ts'
 
 const float4 = Math.fround
 
@@ -38,17 +38,6 @@ export function weightsOf(array: SqlArray | undefined): Weights {
   return given.map((weight, label) => (weight >= 0 ? float4(weight) : defaultWeights[label]))
 }
 
-/** Returns the indexes of the lexemes that a term matches; a prefix may match several. */
-function lexemesOf(vector: TsVector, term: WordNode): number[] {
-  const found: number[] = []
-  someWord(vector, term, (lexeme) => {
-    charge(4 + (vector.places[lexeme]?.length ?? 0))
-    found.push(lexeme)
-    return false
-  })
-  return found
-}
-
 interface Scoring {
   readonly vector: TsVector
   /** The base of the logarithm of the document's length. */
@@ -64,11 +53,12 @@ const normalizers: readonly ((scoring: Scoring) => number)[] = [
   ({ vector, base }) => Math.log(lengthOf(vector) + 1) / Math.log(base),
   ({ vector }) => lengthOf(vector),
   ({ spacing }) => spacing,
-  ({ vector }) => vector.words.length,
-  ({ vector }) => Math.log(vector.words.length + 1) / Math.LN2,
+  ({ vector }) => vector.length,
+  ({ vector }) => Math.log(vector.length + 1) / Math.LN2,
 ]
 
 function normalized(score: number, bits: number, scoring: Scoring, round: (value: number) => number): number {
+  if (bits === 0) return float4(score)
   const divided = normalizers.reduce((s, divisor, bit) => (bits & (1 << bit) ? round(s / divisor(scoring)) : s), score)
   // Bit 32 maps the rank into [0, 1).
   return float4(bits & 32 ? divided / round(divided + 1) : divided)
@@ -82,6 +72,7 @@ const discountSum = 1.64493406685
 
 /** The discounted weights of a lexeme's occurrences, in which the heaviest occurrence keeps its full weight. */
 function discountedWeight(weights: Weights, occurrences: Occurrences): number {
+  charge(4 + (occurrences?.length ?? 0))
   let total = 0
   let heaviest = -1
   let heaviestDiscounted = 0
@@ -148,8 +139,8 @@ const distinctTerms = lastParsed((root: QueryNode): WordNode[] =>
 
 /** ts_rank. It ignores negation and the query's weight labels, and counts a repeated term once. */
 export function rank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
-  if (root === undefined || vector.words.length === 0) return 0
-  const terms = distinctTerms(root).map((term) => lexemesOf(vector, term).map((lexeme) => vector.places[lexeme]))
+  if (root === undefined || vector.length === 0) return 0
+  const terms = distinctTerms(root).map((term) => lexemesOf(vector, term).map(({ places }) => places))
   const needsSeveral = terms.length > 1 && (root.kind === 'and' || root.kind === 'phrase')
   const score = needsSeveral ? proximity(weights, terms) : frequency(weights, terms)
   return normalized(score, normalization, { vector, base: 2, spacing: 1 }, float4)
@@ -166,13 +157,12 @@ function matchingWords(vector: TsVector, root: QueryNode): { readonly words: Wor
   // The key orders by position, then label, then lexeme.
   const found: (Word & { readonly key: number; readonly term: WordNode })[] = []
   for (const term of termsOf(root))
-    for (const lexeme of lexemesOf(vector, term))
-      for (const place of vector.places[lexeme] ?? []) {
+    for (const { id, places } of lexemesOf(vector, term))
+      for (const place of places ?? []) {
         const position = positionOf(place)
         const label = weightOf(place)
         reserve(200)
-        if (hasWeight(place, term))
-          found.push({ term, position, label, key: (position * 4 + label) * vector.words.length + lexeme })
+        if (hasWeight(place, term)) found.push({ term, position, label, key: (position * 4 + label) * 2 ** 32 + id })
       }
   found.sort((a, b) => a.key - b.key)
   const words: Word[] = []
@@ -216,7 +206,7 @@ function spacingOf(covers: readonly (readonly Word[])[]): number {
 
 /** ts_rank_cd. Stripped lexemes do not count. */
 export function coverRank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
-  if (root === undefined || vector.words.length === 0) return 0
+  if (root === undefined || vector.length === 0) return 0
   const { words, index } = matchingWords(vector, root)
   const covers = coversOf(words, index)
   const score = covers.reduce((sum, cover) => sum + density(weights, cover), 0)

@@ -5,7 +5,7 @@ import { ByteWriter } from '../../encoding/index.ts'
 import { type TokenQuery, textSearch } from '../indexes/inverted/token-query.ts'
 import { builtinType } from '../types/registry.ts'
 import { join, type QueryNode, TsQuery } from '../types/string/tsquery.ts'
-import { placeOf, type TsVector, vectorOf } from '../types/string/tsvector.ts'
+import { placeOf, Term, TsVector, vectorOf } from '../types/string/tsvector.ts'
 import type { Type } from '../types/type.ts'
 import { stemEnglish } from './english.ts'
 import { matches } from './match.ts'
@@ -49,7 +49,8 @@ function survives(type: Type, value: unknown): void {
   const out = new ByteWriter()
   type.encode(value, out)
   const text = type.format(value, undefined as never)
-  assert.deepEqual(type.decode(out.copy(), 0, out.length), value)
+  const parts = (one: unknown): unknown => (one instanceof TsVector ? [one.length, one.words, one.places] : one)
+  assert.deepEqual(parts(type.decode(out.copy(), 0, out.length)), parts(value))
   assert.equal(type.format(type.parse(text, -1, undefined as never), undefined as never), text)
   const key = new ByteWriter()
   type.encodeKey(value, key)
@@ -63,11 +64,25 @@ test('vectors and queries survive their texts, their bytes and their keys', () =
   fc.assert(fc.property(queries, (q) => survives(queryType, q)))
 })
 
+test('a stored vector finds the lexemes of a decoded one, also where positions look like letters', () => {
+  const word = fc.string({ unit: fc.constantFrom(...'abé'), minLength: 1, maxLength: 3 })
+  const places = fc.array(fc.constantFrom(1, 0x61, 0x6100, 0x6162, 0xc3a9), { maxLength: 3 })
+  fc.assert(
+    fc.property(fc.array(fc.tuple(word, places)), word, fc.boolean(), (entries, text, isPrefix) => {
+      const vector = vectorOf(new Map(entries))
+      const out = new ByteWriter()
+      vectorType.encode(vector, out)
+      const found = (one: TsVector): unknown[] => one.lexemes(new Term(text, isPrefix)).map((lexeme) => lexeme.places)
+      assert.deepEqual(found(vectorType.decode(out.copy(), 0, out.length)), found(vector))
+    }),
+  )
+})
+
 test('bytes that are none are refused', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(vectorType, queryType), (bytes, type) => {
       try {
-        type.decode(bytes, 0, bytes.length)
+        type.format(type.decode(bytes, 0, bytes.length), undefined as never)
       } catch (error) {
         assert.match(String(error), /invalid ts/)
       }

@@ -3,6 +3,7 @@ import { SqlArray } from './container/array.ts'
 import { SqlRecord } from './container/record.ts'
 import { JsonObject } from './json/jsonb.ts'
 import { StoredObject } from './json/stored-jsonb.ts'
+import { TsVector } from './string/tsvector.ts'
 import type { Value } from './type.ts'
 
 export function rowBytes(row: readonly Value[]): number {
@@ -26,6 +27,7 @@ function objectBytes(v: object): number {
   if (v instanceof SqlArray) return rowBytes(v.items)
   if (Array.isArray(v)) return rowBytes(v)
   if (v instanceof StoredObject) return 64 + v.end - v.start
+  if (v instanceof TsVector) return 64 + (v.stored?.length ?? 48 * v.length)
   if (v instanceof JsonObject) return rowBytes(v.keys) + rowBytes(v.values)
   if (v instanceof SqlRecord) return rowBytes(v.values)
   return 24

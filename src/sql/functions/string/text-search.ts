@@ -214,7 +214,7 @@ const vectorCode: Record<string, FunctionCode> = {
       a.words,
       a.words.map(() => undefined),
     ),
-  tsvector_length: (a: TsVector) => a.words.length,
+  tsvector_length: (a: TsVector) => a.length,
   tsvector_setweight: (a: TsVector, letter: string) => setWeight(a, letter),
   tsvector_setweight_by_filter: (a: TsVector, letter: string, only: SqlArray) => setWeight(a, letter, only),
   tsvector_concat: concatenate,

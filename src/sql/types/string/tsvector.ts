@@ -11,7 +11,7 @@
  * Not here: making them of texts (text-search/vector.ts).
  */
 
-import { DbError, partitionPoint } from '../../../base/index.ts'
+import { charge, DbError, partitionPoint } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, readI32, zeroAt } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
@@ -19,7 +19,7 @@ import { keyString } from '../scratch.ts'
 import type { TypeContext } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 import { decodeText } from './client-text.ts'
-import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
+import { compareText, decodeLatin1, decodeUtf8, utf8Length } from './code-points.ts'
 
 export const maxPosition = 16_383
 const maxPlaces = 255
@@ -28,15 +28,66 @@ const maxBytes = 1_048_575
 
 export type Places = readonly number[]
 
+export interface Lexeme {
+  /** Distinct within a vector, and ascending with the word. */
+  readonly id: number
+  readonly places: Places | undefined
+}
+
+/** A word or prefix to look up. */
+export class Term {
+  readonly text: string
+  readonly isPrefix: boolean
+  /** Its stored bytes, as latin1. */
+  readonly stored: string
+
+  constructor(text: string, isPrefix: boolean) {
+    this.text = text
+    this.isPrefix = isPrefix
+    this.stored = Buffer.from(isPrefix ? text : `${text}\0`).toString('latin1')
+  }
+}
+
+const noLexemes: readonly Lexeme[] = []
+
+/** A vector from a row keeps its stored form, in which terms are looked up. Only other uses decode its words. */
 export class TsVector {
-  readonly words: readonly string[]
-  readonly places: readonly (Places | undefined)[]
+  /** The stored bytes, as latin1. */
+  readonly stored: string | undefined
+  #words: readonly string[] | undefined
+  #places: readonly (Places | undefined)[] | undefined
   #storedBytes = -1
 
   /** Words must be ordered and distinct; `vectorOf` takes them as they come. */
-  constructor(words: readonly string[], places: readonly (Places | undefined)[]) {
-    this.words = words
-    this.places = places
+  constructor(
+    words: readonly string[] | undefined,
+    places: readonly (Places | undefined)[] | undefined,
+    stored?: string,
+  ) {
+    this.#words = words
+    this.#places = places
+    this.stored = stored
+  }
+
+  get words(): readonly string[] {
+    return this.#words ?? this.#decoded().words
+  }
+
+  get places(): readonly (Places | undefined)[] {
+    return this.#places ?? this.#decoded().places
+  }
+
+  #decoded(): TsVector {
+    const bytes = Buffer.from(this.stored!, 'latin1')
+    const vector = decodeVector(bytes, 0, bytes.length, undefined)
+    this.#words = vector.words
+    this.#places = vector.places
+    return vector
+  }
+
+  /** The number of words. */
+  get length(): number {
+    return this.#words?.length ?? u16At(this.stored!, 0) * 0x10000 + u16At(this.stored!, 2)
   }
 
   /** The size of PostgreSQL's form without its header. It settles most comparisons. */
@@ -45,11 +96,39 @@ export class TsVector {
     return this.#storedBytes
   }
 
-  /** The number of the first word that is not before this one. */
-  find(word: string): number {
-    const { words } = this
-    return partitionPoint(0, words.length, (i) => compareText(words[i], word) < 0)
+  /** Returns the lexemes that a term matches, in order. */
+  lexemes(term: Term): readonly Lexeme[] {
+    if (this.stored !== undefined) return storedLexemes(this.stored, term.stored)
+    const { words, places } = this
+    const found: Lexeme[] = []
+    let id = partitionPoint(0, words.length, (i) => compareText(words[i], term.text) < 0)
+    for (; id < words.length && (term.isPrefix ? words[id].startsWith(term.text) : words[id] === term.text); id++)
+      found.push({ id, places: places[id] })
+    charge(found.length)
+    return found
   }
+}
+
+const u16At = (stored: string, at: number): number => (stored.charCodeAt(at) << 8) | stored.charCodeAt(at + 1)
+
+/** A substring search finds the term, or shows that it is absent. Only a walk over the words shows that a hit begins one. */
+function storedLexemes(stored: string, term: string): readonly Lexeme[] {
+  charge(stored.length >> 5)
+  let found: Lexeme[] | undefined
+  for (let at = 4, hit = stored.indexOf(term, at); hit >= 0; ) {
+    let end = at
+    while (stored.charCodeAt(end) > 0) end++
+    const next = end + 3 + 2 * u16At(stored, end + 1)
+    if (at === hit) {
+      const places: number[] = []
+      for (let i = end + 3; i < next; i += 2) places.push(u16At(stored, i))
+      found ??= []
+      found.push({ id: at, places: places.length === 0 ? undefined : places })
+    }
+    at = next
+    if (hit < at) hit = found === undefined ? stored.indexOf(term, at) : stored.startsWith(term, at) ? at : -1
+  }
+  return found ?? noLexemes
 }
 
 export const isLexeme = (word: string) => word !== '' && utf8Length(word) <= maxLexeme
@@ -193,6 +272,32 @@ function formatPlace(place: number): string {
 
 const broken = (): DbError => new DbError('invalid_binary_representation', 'invalid tsvector')
 
+function decodeVector(bytes: Uint8Array, start: number, end: number, client: TypeContext | undefined): TsVector {
+  const count = end - start < 4 ? -1 : readI32(bytes, start)
+  if (count < 0 || count * 3 > end - start) throw broken()
+  const words = youngArray<string>(count)
+  const places = youngArray<Places | undefined>(count)
+  let at = start + 4
+  for (let i = 0; i < count; i++) {
+    const zero = zeroAt(bytes, at, end)
+    if (zero < 0 || zero + 3 > end) throw broken()
+    words[i] = (client ? decodeText : decodeUtf8)(bytes, at, zero)
+    const length = (bytes[zero + 1] << 8) | bytes[zero + 2]
+    at = zero + 3
+    if (at + length * 2 > end) throw broken()
+    if (length > 0) {
+      const own: number[] = new Array(length)
+      for (let j = 0; j < length; j++, at += 2) own[j] = (bytes[at] << 8) | bytes[at + 1]
+      places[i] = own
+    } else places[i] = undefined
+    if (i > 0 && compareText(words[i - 1], words[i]) >= 0) throw broken()
+  }
+  if (client === undefined) return new TsVector(words, places)
+  if (at !== end || !words.every(isLexeme) || places.some((own) => own?.some((place) => positionOf(place) === 0)))
+    throw broken()
+  return vectorOf(new Map(words.map((word, i) => [word, [...(places[i] ?? [])]])))
+}
+
 export class TsVectorType extends BaseType {
   parse(text: string): TsVector {
     return parseVector(text)
@@ -207,7 +312,9 @@ export class TsVectorType extends BaseType {
       .join(' ')
   }
 
-  encode({ words, places }: TsVector, out: ByteWriter): void {
+  encode(value: TsVector, out: ByteWriter): void {
+    if (value.stored !== undefined) return out.raw(Buffer.from(value.stored, 'latin1'))
+    const { words, places } = value
     out.u32(words.length)
     for (let i = 0; i < words.length; i++) {
       out.utf8(words[i])
@@ -219,29 +326,8 @@ export class TsVectorType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TsVector {
-    const count = end - start < 4 ? -1 : readI32(bytes, start)
-    if (count < 0 || count * 3 > end - start) throw broken()
-    const words = youngArray<string>(count)
-    const places = youngArray<Places | undefined>(count)
-    let at = start + 4
-    for (let i = 0; i < count; i++) {
-      const zero = zeroAt(bytes, at, end)
-      if (zero < 0 || zero + 3 > end) throw broken()
-      words[i] = (client ? decodeText : decodeUtf8)(bytes, at, zero)
-      const length = (bytes[zero + 1] << 8) | bytes[zero + 2]
-      at = zero + 3
-      if (at + length * 2 > end) throw broken()
-      if (length > 0) {
-        const own: number[] = new Array(length)
-        for (let j = 0; j < length; j++, at += 2) own[j] = (bytes[at] << 8) | bytes[at + 1]
-        places[i] = own
-      } else places[i] = undefined
-      if (i > 0 && compareText(words[i - 1], words[i]) >= 0) throw broken()
-    }
-    if (client === undefined) return new TsVector(words, places)
-    if (at !== end || !words.every(isLexeme) || places.some((own) => own?.some((place) => positionOf(place) === 0)))
-      throw broken()
-    return vectorOf(new Map(words.map((word, i) => [word, [...(places[i] ?? [])]])))
+    if (client !== undefined) return decodeVector(bytes, start, end, client)
+    return new TsVector(undefined, undefined, decodeLatin1(bytes, start, end))
   }
 
   /** The order of `encodeKey`. */

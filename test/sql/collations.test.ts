@@ -29,8 +29,8 @@ for (const [index, served, others] of [
   ['index on w (n text_pattern_ops)', [`where n like 'x%'`], [`where n < 'A'`, 'order by n limit 1']],
   [
     'unique index on w (n)',
-    [`where n like 'x%'`, 'order by n collate "C" limit 1'],
     [`where n < 'A'`, 'order by n limit 1'],
+    [`where n like 'x%'`, 'order by n collate "C" limit 1'],
   ],
 ] as const)
   test(`${index} of a collated column serves equality and one order`, async () => {

@@ -147,6 +147,8 @@ export const executorKnobs = {
   localSpatialEntries: threshold(256, 2),
   /** Regions that it requests together. */
   spatialRegionsPerRequest: threshold(32, 2),
+  /** Entries that a search of a vector index keeps in memory. A sort, which can spill, supplies any further rows. */
+  maxNeighbourEntries: threshold(500_000, 4000),
   /** Entries that a nearest-neighbour scan of a spatial index reads at once. */
   localNearestEntries: threshold(64, 2),
   /** The same from another node. */
@@ -197,6 +199,7 @@ export const executorProbes = [
   'deleteRuns',
   'keyBatches',
   'lockRuns',
+  'neighbourSearchAbandoned',
   'packedChecks',
   'postingLists',
   'catalogChangesRead',

@@ -17,8 +17,8 @@ export const consensusMethod: TableMethod = {
   capabilities: new Set(tableCapabilities.filter((capability) => capability !== 'offline')),
   owns: (relation) => replicationOf(relation) === 'consensus',
   estimateRows: (context, table) => context.storedRows(table),
-  paths: ({ rel, table, conditions, available, order, nearest }) =>
-    relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order, nearest),
+  paths: ({ rel, table, conditions, available, order }) =>
+    relationPaths(rel, conditions, available, rel.scope.builder.tableAccess(table.oid), order),
   consistency: consensusReport,
   mover: consensusMover,
   layout: chunkLayout,

@@ -29,10 +29,10 @@ import { streamTable } from './stream-table.ts'
 
 type ScanOptions = ReturnType<typeof scanOptions>
 
-export function streamPaths({ rel, table, conditions, available, order, nearest }: ScanRequest): Path[] {
+export function streamPaths({ rel, table, conditions, available, order }: ScanRequest): Path[] {
   const { builder, query } = rel.scope
   const access = builder.tableAccess(table.oid)
-  const paths = relationPaths(rel, conditions, available, access, order, nearest)
+  const paths = relationPaths(rel, conditions, available, access, order)
   // Only a local row can be changed or locked.
   const readsOnly = query.modify?.target !== rel.entry && query.marks.length === 0
   if (builder.context.planning?.peerFallback !== true || !readsOnly) return paths

@@ -37,15 +37,15 @@ export function isCollated(column: IndexColumn): boolean {
  * @param isAvailable false during a rolling upgrade, and for tables whose method keeps its own indexes
  */
 export function withLayouts(catalog: Catalog, info: IndexInfo, isAvailable: boolean): IndexColumn[] {
-  const { method, unique, deferrable, exclusion } = info
+  const { method, unique, primary, deferrable, exclusion } = info
   const columns = info.columns.map(({ byLength: _, pivots: __, locale: ___, ...column }): IndexColumn => column)
-  // Constraints must not depend on the version of ICU.
-  if (!isAvailable || unique || deferrable || exclusion !== undefined) return columns
+  if (!isAvailable || primary || deferrable || exclusion !== undefined) return columns
   const range = method === 'gist' || method === 'spgist' ? columns.findIndex(({ type }) => builtinRanges.has(type)) : -1
   return columns.map((column, i) => {
     if (i === range) return { ...column, byLength: true }
     const isAscending = columns.slice(0, i + 1).every(({ descending }) => !descending)
-    const collation = effectiveCollation(catalog, column.collation)
+    // A change of ICU suspends writes to a unique index until it is rebuilt, so only an explicit collation orders one.
+    const collation = unique ? column.collation : effectiveCollation(catalog, column.collation)
     const isOrdered =
       method === 'btree' && isAscending && !isPatternClass(column.opclass) && !isNondeterministic(catalog, collation)
     const locale = isOrdered && isIcuText({ ...column, collation }) ? localeOf(catalog, collation) : undefined

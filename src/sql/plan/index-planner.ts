@@ -4,20 +4,9 @@ import { IndexMethods, type IndexTraits } from '../catalog/index-traits.ts'
 import type { IndexWriter } from '../execute/modify/index-writer.ts'
 import type { CompiledIndex } from '../execute/modify/row-writer.ts'
 import type { IndexAccess, TableAccess } from '../execute/tables.ts'
-import type { Expr, Func } from '../query.ts'
 import type { Condition, Rel } from './joins/rel.ts'
 import type { Order, Path } from './paths/access-path.ts'
 import type { PlanScope } from './scope.ts'
-
-/** ORDER BY distance LIMIT count OFFSET offset. */
-export interface NearestFirst {
-  readonly scope: PlanScope
-  readonly distance: Func
-  readonly count: Expr
-  readonly offset: Expr | undefined
-  /** An estimate of count + offset. */
-  readonly expected: number
-}
 
 export interface IndexRequest {
   readonly rel: Rel
@@ -29,7 +18,6 @@ export interface IndexRequest {
   /** The estimated rows that pass the conditions. */
   readonly rows: number
   readonly order?: Order | undefined
-  readonly nearest?: NearestFirst | undefined
 }
 
 export interface IndexPlanner extends IndexTraits {

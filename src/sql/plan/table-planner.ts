@@ -6,7 +6,6 @@ import { requireCapability, TableMethods, type TableTraits } from '../catalog/ta
 import type { RowWriter, WriterOptions } from '../execute/modify/row-writer.ts'
 import type { ExecutionSession } from '../execute/session.ts'
 import type { Expr, Query } from '../query.ts'
-import type { NearestFirst } from './index-planner.ts'
 import type { Condition, Rel } from './joins/rel.ts'
 import type { Order, Path } from './paths/access-path.ts'
 import type { PlanBuilder } from './scope.ts'
@@ -18,7 +17,6 @@ export interface ScanRequest {
   readonly conditions: readonly Condition[]
   readonly available: ReadonlySet<Rel>
   readonly order: Order | undefined
-  readonly nearest?: NearestFirst | undefined
 }
 
 export interface EstimateContext extends Pick<ExecutionSession, 'catalog' | 'participants'> {

@@ -214,3 +214,12 @@ export class McvListType extends OpaqueType {
     throw new DbError('feature_not_supported', `cannot accept a value of type ${this.name}`)
   }
 }
+
+/** The inverse of `tidOf`. Returns undefined for a tid that no key has. */
+export function keyOfTid(storage: number, tid: string): Uint8Array | undefined {
+  const [block, offset] = tid.slice(1, -1).split(',')
+  const id =
+    offset === undefined ? block : (Number(block) * rowIdsPerPage + Number(offset)).toString(16).padStart(16, '0')
+  const key = new Uint8Array(Buffer.from(storage.toString(16).padStart(8, '0') + id, 'hex'))
+  return tidOf(key) === tid ? key : undefined
+}

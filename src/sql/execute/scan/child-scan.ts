@@ -10,6 +10,7 @@ import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
 import type { ScanOptions } from '../../../transaction/index.ts'
+import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
@@ -44,7 +45,8 @@ export class ChildScan {
     this.#table = table
     this.#columns = columns
     this.#key = key
-    this.#index = childIndex(table, columns)
+    const index = childIndex(table, columns)
+    this.#index = index?.info.predicate !== undefined && key.includes(null) ? undefined : index
     x.session.service(UsageCounters).scansOf((this.#index ?? table).descriptor.oid).count++
     this.#cursor = x.tx.cursor(this.#span(), options)
   }
@@ -138,8 +140,19 @@ export function childIndex(table: TableAccess, columns: readonly number[]): Inde
 function covers(index: IndexAccess, columns: readonly number[]): boolean {
   const { info } = index
   return (
-    info.predicate === undefined &&
+    (info.predicate === undefined || isImplied(info.predicate, columns)) &&
     info.columns.length >= columns.length &&
     info.columns.slice(0, columns.length).every((c) => columns.includes(c.column))
   )
+}
+
+/** Whether a predicate holds for every row that has no NULL in the columns. */
+function isImplied(predicate: Expr, columns: readonly number[], negated = false): boolean {
+  if (predicate.kind === 'not') return isImplied(predicate.arg, columns, !negated)
+  if (predicate.kind === 'and' || predicate.kind === 'or')
+    return predicate.args[(predicate.kind === 'and') === negated ? 'some' : 'every']((e) =>
+      isImplied(e, columns, negated),
+    )
+  if (predicate.kind !== 'isnull' || predicate.row || predicate.negated === negated) return false
+  return predicate.arg.kind === 'var' && columns.includes(predicate.arg.column)
 }

@@ -5,7 +5,7 @@
 
 import { compareBytes, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, hasOutOfLine } from '../../../encoding/index.ts'
-import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
+import { type EngineCursor, type EntryBatch, prefixEnd, type Span } from '../../../storage/index.ts'
 import { rowsEnd } from '../../../transaction/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Value } from '../../types/type.ts'
@@ -21,16 +21,25 @@ import { MergingCursor } from './merging-cursor.ts'
 import { RowWindow } from './row-window.ts'
 import type { ScanOptions } from './scan.ts'
 
+export interface RangeEnd {
+  readonly value: Eval
+  readonly inclusive: boolean
+  /** Of a row comparison: appends the values of the key's further columns. */
+  readonly extend?: (x: Execution, key: ByteWriter) => void
+}
+
 /** Bounds of an index scan. Values are computed when it opens, from parameters and outer rows. */
 export interface IndexRange {
   /** Equality on the first columns. At most one is a list: `list` is its position, its value an array's items. */
   readonly equals: readonly Eval[]
   readonly list: number
   /** Bounds on the next column. */
-  readonly lower: { readonly value: Eval; readonly inclusive: boolean } | undefined
-  readonly upper: { readonly value: Eval; readonly inclusive: boolean } | undefined
+  readonly lower: RangeEnd | undefined
+  readonly upper: RangeEnd | undefined
   /** The next column must not be NULL (a bound implies it). */
   readonly notNull: boolean
+  /** Replaces all of the above by disjoint key spans, in order. */
+  readonly spans?: (x: Execution) => Span[]
   readonly text: string | undefined
   readonly uses: ReadonlySet<number>
 }
@@ -437,6 +446,7 @@ export class IndexScan extends BatchedScan {
 
   #makeSpans(x: Execution): KeySpan[] {
     const { range } = this.options
+    if (range.spans !== undefined) return range.spans(x).map(({ start, end }) => ({ start, end }))
     const values: Value[] = []
     for (let i = 0; i < range.equals.length; i++) values.push(range.equals[i](x))
     if (range.list < 0) {
@@ -479,11 +489,12 @@ export class IndexScan extends BatchedScan {
     const low = lower === undefined ? undefined : lower.value(x)
     const high = upper === undefined ? undefined : upper.value(x)
     if (low === null || high === null) return undefined
-    const encode = (value: Value): Uint8Array => {
+    const encode = (value: Value, { extend }: RangeEnd): Uint8Array => {
       const key = this.#key
       key.reset()
       key.raw(prefix)
       this.#codec.write(column, value, key)
+      extend?.(x, key)
       return key.copy()
     }
     // In a descending column the bounds trade places; NULLs carry another marker, so both ends stay clear of them.
@@ -492,11 +503,11 @@ export class IndexScan extends BatchedScan {
     let start = marked(prefix, 1)
     let end: Uint8Array | undefined = marked(prefix, 2)
     if (first !== undefined) {
-      const at = encode(firstValue)
+      const at = encode(firstValue, first)
       start = first.inclusive ? at : (prefixEnd(at) ?? at)
     }
     if (last !== undefined) {
-      const at = encode(lastValue)
+      const at = encode(lastValue, last)
       end = last.inclusive ? prefixEnd(at) : at
     }
     if (end !== undefined && compareBytes(start, end) >= 0) return undefined

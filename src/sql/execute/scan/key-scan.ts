@@ -76,6 +76,10 @@ export class RangeKeyScan extends KeyScan {
     this.#scans = scans
   }
 
+  protected override pipelinedInputs(): readonly Operator[] {
+    return this.#scans
+  }
+
   open(x: Execution): void {
     this.close()
     for (const scan of this.#scans) scan.open(x)

@@ -1,5 +1,5 @@
 /**
- * What a text must have in trigrams to match a pattern, to be =, or to be similar to another text.
+ * What a text must have in trigrams to match a pattern, or to equal another text.
  *
  *   LIKE '%two c_t%'        □two c□t□           two wo␠ ␠␠c
  *   ~ '^(foo|bar)[0-9]+'    ␤foo□ or ␤bar□      ␠␠f ␠fo foo, or ␠␠b ␠ba bar
@@ -12,8 +12,7 @@
 import { knobs } from '../../../base/index.ts'
 import { compileRegexp } from '../../regexp/regexp-match.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
-import type { TypeContext } from '../../types/type.ts'
-import { cutTrigrams, type Measure, thresholdOf, trigramsOf, wordsOf } from './trigrams.ts'
+import { cutTrigrams, wordsOf } from './trigrams.ts'
 
 /** Alternatives, one of which a text has all trigrams of; undefined: texts without any of them may match. */
 export type Wanted = readonly (readonly number[])[] | undefined
@@ -58,18 +57,6 @@ export function wantedByRegexp(pattern: string): Wanted {
   compileRegexp(pattern, '')
   const forms = /^(\*\*\*|\(\?[a-z])/.test(pattern) ? undefined : new Forms(pattern).read()
   return forms && wantedBy(forms.map((form) => gap + form + gap))
-}
-
-/** A similarity of t to n trigrams takes at least t · n common ones: one of any n - t · n + 1 is in the text. */
-export function wantedBySimilar(measure: Measure): (text: string, context: TypeContext) => Wanted {
-  return (text, context) => {
-    const threshold = thresholdOf(measure, context)
-    const trigrams = trigramsOf(text)
-    if (trigrams.length === 0 && threshold > 0) return []
-    const common = Math.ceil(threshold * trigrams.length - 1e-6)
-    if (common <= 0) return undefined
-    return rarestOf(trigrams, trigrams.length - common + 1).map((t) => [t])
-  }
 }
 
 /** Letters by how often English has them, blanks first. */

@@ -6,6 +6,7 @@ import type { DdlContext } from '../../session/contexts.ts'
 import { boxOid, geographyOid, geometryOid, hstoreOid, pointOid } from '../../types/oids.ts'
 import type { Type } from '../../types/type.ts'
 import { btreePath } from './btree-path.ts'
+import { operatorPaths } from './operator-path.ts'
 import { skipPath } from './skip-path.ts'
 
 const isOrdered = (type: Type): boolean => type.oid === hstoreOid || type.ordered
@@ -53,6 +54,8 @@ export const btreeMethod: IndexMethod = {
     },
   ],
   paths(index, request) {
-    return [btreePath(index, request), skipPath(index, request)].filter((path) => path !== undefined)
+    return [btreePath(index, request), skipPath(index, request), ...operatorPaths(index, request)].filter(
+      (path) => path !== undefined,
+    )
   },
 }

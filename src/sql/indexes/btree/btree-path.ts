@@ -7,10 +7,10 @@ import { CollationBound } from '../../catalog/collation/collation-keys.ts'
 import type { IndexColumn } from '../../catalog/descriptors.ts'
 import { isCollated } from '../../catalog/index-layout.ts'
 import type { Eval } from '../../execute/execution.ts'
-import { type IndexRange, IndexScan, nullKey } from '../../execute/scan/index-scan.ts'
+import { type IndexRange, IndexScan, nullKey, type RangeEnd } from '../../execute/scan/index-scan.ts'
 import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
-import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import type { IndexAccess, KeyCodec, TableAccess } from '../../execute/tables.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
 import { listLength, selectivity } from '../../plan/cost/estimate.ts'
 import { combinedSelectivity } from '../../plan/cost/multicolumn-estimate.ts'
@@ -148,9 +148,10 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
     const { name, oid } = index.descriptor
     if (isAdaptiveIndexName(name)) rel.scope.builder.resets.push((x) => x.session.service(IndexUse).note(oid))
   }
+  const range = (): IndexRange => makeRange(search, (bound) => rowTail(request, index, equals.length, bound))
   const buildKeys = (): KeyScan => {
     noteUse()
-    return rangeKeyScan({ rel, access }, index, [makeRange(search)])
+    return rangeKeyScan({ rel, access }, index, [range()])
   }
   return {
     rows: Math.min(rows, selected),
@@ -167,7 +168,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
       noteUse()
       if (sortsGroups) {
         const entries = { ...scanOptions(rel, access, []), registers: new Map(), index, unique: false }
-        const scan = new IndexScan({ ...entries, reverse: ordered === 'reverse', range: makeRange(search) })
+        const scan = new IndexScan({ ...entries, reverse: ordered === 'reverse', range: range() })
         return withReadsAbove(rest, (own) => new KeyedScan(scanOptions(rel, access, own), new CollatedScan(scan)))
       }
       return withReadsAbove(
@@ -179,7 +180,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
             unique,
             merges: merges && ordered !== undefined,
             reverse: ordered === 'reverse',
-            range: makeRange(search),
+            range: range(),
           }),
       )
     },
@@ -202,7 +203,39 @@ function canMerge(
   return !order.keys.some(({ expr }) => sortsAs(rel, order.scope, expr, columns[equals.indexOf(list)]))
 }
 
-function makeRange(search: Search): IndexRange {
+interface TailPart {
+  readonly bound: Bound
+  readonly codec: KeyCodec
+  readonly column: number
+}
+
+/** Returns the further bounds of a row comparison that begins at column `first`, as far as they follow the columns of the entries' keys. */
+function rowTail(
+  { rel, access }: IndexRequest,
+  index: IndexAccess,
+  first: number,
+  { condition, strategy, convert }: Bound,
+): TailPart[] {
+  const { expr } = condition
+  if (expr.kind !== 'rowcompare' || convert !== undefined) return []
+  const { primary, tableLayout } = access
+  const endsWithRowKey = primary !== undefined && primary !== index && !index.info.unique && tableLayout === undefined
+  const parts = (endsWithRowKey ? [index, primary] : [index]).flatMap((one) =>
+    keysOf(one).map((key, column) => ({ key, codec: one.codec, column })),
+  )
+  const tail: TailPart[] = []
+  for (let i = 1; i < expr.left.length && first + i < parts.length; i++) {
+    const { key, ...place } = parts[first + i]
+    const rest = { ...expr, left: [expr.left[i]], right: [expr.right[i]], operators: [expr.operators[i]] }
+    const [bound] = boundsOf(rel, { ...condition, expr: rest }, key)
+    const isAligned = key.descending === parts[first].key.descending && key.pivots === undefined
+    if (!isAligned || bound?.strategy !== strategy || bound.convert !== undefined) break
+    tail.push({ bound, ...place })
+  }
+  return tail
+}
+
+function makeRange(search: Search, tailOf: (bound: Bound) => TailPart[]): IndexRange {
   const { equals, lower, upper, notNull } = search
   const uses = new Set<number>()
   const evalOf = (b: Bound): Eval => {
@@ -210,8 +243,18 @@ function makeRange(search: Search): IndexRange {
     for (const u of compiled.uses) uses.add(u)
     return compiled.eval
   }
-  const end = (b: Bound | undefined) =>
-    b && { value: evalOf(b), inclusive: b.strategy === atMost || b.strategy === atLeast }
+  const end = (b: Bound | undefined): RangeEnd | undefined => {
+    if (b === undefined) return undefined
+    const tail = tailOf(b).map((part) => ({ ...part, value: evalOf(part.bound) }))
+    const extend: RangeEnd['extend'] = (x, key) => {
+      for (const { value, codec, column } of tail) {
+        const known = value(x)
+        if (known === null) return
+        codec.write(column, known, key)
+      }
+    }
+    return { value: evalOf(b), inclusive: b.strategy === atMost || b.strategy === atLeast, extend }
+  }
   const texts = new Set(
     testsOf(search).map((test) => (isBound(test) ? boundText(test) : exprText(test.scope, test.expr))),
   )

@@ -6,7 +6,7 @@ import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { keyText } from '../../../transaction/index.ts'
 import { skipPath } from '../../catalog/collation/collation-keys.ts'
 import { isCollated } from '../../catalog/index-layout.ts'
-import type { Execution, NodeDescription } from '../../execute/execution.ts'
+import type { Execution, NodeDescription, Operator } from '../../execute/execution.ts'
 import { suffixStart } from '../../execute/included-columns.ts'
 import { GradualSort } from '../../execute/operators/incremental-sort.ts'
 import type { IndexScan } from '../../execute/scan/index-scan.ts'
@@ -44,6 +44,10 @@ export class CollatedScan extends KeyScan {
     this.#index = scan.options.index!
     const { columns } = this.#index.info
     this.#columns = [...columns.keys()].filter((i) => i >= scan.options.range.equals.length && isCollated(columns[i]))
+  }
+
+  protected override pipelinedInputs(): readonly Operator[] {
+    return [this.#scan]
   }
 
   open(x: Execution): void {

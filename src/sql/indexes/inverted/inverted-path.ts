@@ -1,111 +1,101 @@
 /**
- * Searches in inverted indexes (GIN): @>, ?, ?| and ?& of jsonb and hstore, @> and && of arrays, and @@ of texts. Whole words and
- * array elements are found exactly. Other searches are lossy, and their rows are rechecked.
+ * Searches in inverted indexes (GIN): @>, ?, ?| and ?& of jsonb and hstore, @? and @@ of jsonb, @>, && and = of arrays, and @@ of
+ * texts. Whole words and array elements are found exactly. Other searches are lossy, and their rows are rechecked.
  *
  * Not here: searches by trigrams (trigram-path.ts).
  */
 
-import type { Execution } from '../../execute/execution.ts'
-import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
+import type { IndexColumn } from '../../catalog/descriptors.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import { operatorByOid } from '../../functions/registry.ts'
-import { remoteCost } from '../../plan/cluster-planning.ts'
-import { selectivity } from '../../plan/cost/estimate.ts'
-import { compile, typeOf } from '../../plan/expressions/compile.ts'
-import { exprText } from '../../plan/expressions/expr-text.ts'
+import { typeOf } from '../../plan/expressions/compile.ts'
 import type { IndexRequest } from '../../plan/index-planner.ts'
-import { type Condition, relsOf } from '../../plan/joins/rel.ts'
-import { compileAll, isRepeated, lookupCost, type Path, scanOptions } from '../../plan/paths/access-path.ts'
-import { keyedRowCost } from '../../plan/paths/intersection-path.ts'
-import { conditionFolding, matchesKey } from '../../plan/paths/key-bounds.ts'
+import type { Condition } from '../../plan/joins/rel.ts'
+import type { Path } from '../../plan/paths/access-path.ts'
+import { operandOf } from '../../plan/paths/operands.ts'
 import type { PlanScope } from '../../plan/scope.ts'
-import type { Func } from '../../query.ts'
 import type { TsQuery } from '../../types/string/tsquery.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { allOf, anyOf, lossy, noRows, type TokenSearch, textSearch, withToken } from './token-query.ts'
-import { TokenScan } from './token-scan.ts'
+import { jsonPathSearch } from './jsonpath-search.ts'
+import { orWholeScan, tokenPath } from './token-path.ts'
+import { allOf, anyOf, isEveryRow, lossy, noRows, type TokenSearch, textSearch, withToken } from './token-query.ts'
 import { hasTrigrams, isScalarInGin, jsonbPathOps, keyToken, rarest, tokensOf } from './tokens.ts'
-import { trigramPath } from './trigram-path.ts'
+import { trigramPaths } from './trigram-path.ts'
 
-interface Search {
-  /** Whether all tokens must be there, or one of them. */
-  readonly all: boolean
-  /** The argument that the column is. */
-  readonly column: 0 | 1
-  /** The value's keys themselves, as texts, rather than its parts. */
-  readonly keys?: true
-  /** The value is a tsquery. */
-  readonly text?: true
-}
+/** The value's parts, all or one of them; its items as keys; a tsquery; or a jsonpath that must return an item, or true. */
+type Search = 'all' | 'any' | 'equal' | 'all keys' | 'any key' | 'text' | 'path exists' | 'path holds'
 
-/** By operator. */
-const searches: Readonly<Record<number, Search>> = {
-  3246: { all: true, column: 0 },
-  3250: { all: true, column: 1 },
-  3247: { all: true, column: 0, keys: true },
-  3248: { all: false, column: 0, keys: true },
-  3249: { all: true, column: 0, keys: true },
-  15863: { all: true, column: 0 },
-  15862: { all: true, column: 1 },
-  15845: { all: true, column: 0, keys: true },
-  15847: { all: false, column: 0, keys: true },
-  15849: { all: true, column: 0, keys: true },
-  2751: { all: true, column: 0 },
-  2752: { all: true, column: 1 },
-  2750: { all: false, column: 0 },
-  3636: { all: false, column: 0, text: true },
-  3637: { all: false, column: 1, text: true },
+/** By operator: the search if the column is its first argument, and if it is its second. */
+const searches: Readonly<Record<number, readonly (Search | undefined)[]>> = {
+  3246: ['all'],
+  3250: [undefined, 'all'],
+  3247: ['all keys'],
+  3248: ['any key'],
+  3249: ['all keys'],
+  4012: ['path exists'],
+  4013: ['path holds'],
+  15863: ['all'],
+  15862: [undefined, 'all'],
+  15845: ['all keys'],
+  15847: ['any key'],
+  15849: ['all keys'],
+  1070: ['equal', 'equal'],
+  2751: ['all'],
+  2752: [undefined, 'all'],
+  2750: ['any', 'any'],
+  3636: ['text'],
+  3637: [undefined, 'text'],
+  3660: ['text'],
+  3661: [undefined, 'text'],
 }
 
 export function invertedPaths(index: IndexAccess, request: IndexRequest): Path[] {
-  return request.conditions.flatMap((c) =>
-    index.info.columns.flatMap((key, column) => {
-      if (c.volatile || c.hasSublink) return []
-      return (hasTrigrams(key) ? trigramPath : searchPath)(index, request, column, c) ?? []
-    }),
-  )
+  return index.info.columns
+    .flatMap((key, column) =>
+      hasTrigrams(key)
+        ? trigramPaths(index, request, column)
+        : request.conditions.map((c) => searchPath(index, request, column, c)),
+    )
+    .filter((path) => path !== undefined)
 }
 
 /** btree_gin serves `column = value` where both have one type. */
-function equality(scope: PlanScope, { operator, args }: Func): Search | undefined {
-  const isEqual = args.length === 2 && args[0].type === args[1].type && operatorByOid(operator!)?.name === '='
-  return isEqual && isScalarInGin(typeOf(scope, args[0].type)) ? { all: true, column: 0 } : undefined
+function equality(scope: PlanScope, operator: number): readonly Search[] {
+  const row = operatorByOid(operator)
+  return row?.name === '=' && row.left === row.right && isScalarInGin(typeOf(scope, row.left)) ? ['equal', 'equal'] : []
 }
 
 function searchPath(index: IndexAccess, request: IndexRequest, column: number, c: Condition): Path | undefined {
-  const { expr, scope } = c
-  const search =
-    expr.kind === 'func' && expr.operator !== undefined ? (searches[expr.operator] ?? equality(scope, expr)) : undefined
-  if (search === undefined || expr.kind !== 'func' || conditionFolding(c)) return undefined
+  const { scope } = c
   const key = index.info.columns[column]
-  if (search.keys && key.opclass === jsonbPathOps) return undefined
-  if (!matchesKey(request.rel, scope, expr.args[search.column], key)) return undefined
-  const value = expr.args[1 - search.column]
-  if (relsOf(scope, value).has(request.rel)) return undefined
-  return tokenPath(index, request, c, 1, () => {
-    const read = compile(scope, value).eval
-    const searchFor = searchOf(search, typeOf(scope, value.type), key.opclass, column, scope)
-    return (x) => {
-      const wanted = read(x)
-      return wanted === null ? noRows : searchFor(wanted)
-    }
-  })
+  const operand = operandOf(request.rel, c, key, (_, operator = 0) => searches[operator] ?? equality(scope, operator))
+  if (operand === undefined) return undefined
+  const { rule, value, isList } = operand
+  if (key.opclass === jsonbPathOps && (rule === 'all keys' || rule === 'any key')) return undefined
+  const type = typeOf(scope, isList ? typeOf(scope, value.type).element : value.type)
+  if (rule === 'equal' && type.oid !== operand.key.type) return undefined
+  const searchFor = searchOf(rule, type, key, column, scope)
+  const path = tokenPath(index, request, column, operand, 1, searchFor)
+  return rule.startsWith('path') ? orWholeScan(path, request, operand, (one) => !isEveryRow(searchFor(one))) : path
 }
 
 function searchOf(
   search: Search,
   type: Type,
-  opclass: number,
+  { opclass }: IndexColumn,
   column: number,
   scope: PlanScope,
 ): (value: Value) => TokenSearch {
-  if (search.text) return ({ root }: TsQuery) => (root === undefined ? noRows : textSearch(root, column))
+  if (search === 'text') return ({ root }: TsQuery) => (root === undefined ? noRows : textSearch(root, column))
+  if (search === 'path exists' || search === 'path holds')
+    return ({ path }) => jsonPathSearch(path, search === 'path holds', opclass === jsonbPathOps, column)
+  const all = search !== 'any' && search !== 'any key'
   const combine = (tokens: Iterable<string>, isWhole: boolean): TokenSearch => {
     const distinct = [...new Set(tokens)]
-    const parts = (search.all && !isWhole ? rarest(distinct) : distinct).map((token) => withToken(token, column))
-    return (search.all ? allOf : anyOf)(parts, column)
+    const parts = (all && !isWhole ? rarest(distinct) : distinct).map((token) => withToken(token, column))
+    return (all ? allOf : anyOf)(parts, column)
   }
-  if (search.keys) {
+  if (search === 'all keys' || search === 'any key') {
     const keysOf = (value: Value): (string | null)[] => (typeof value === 'string' ? [value] : value.items)
     return (value) =>
       lossy(
@@ -117,50 +107,10 @@ function searchOf(
   }
   const element = type.category !== 'A' ? undefined : typeOf(scope, type.element)
   const tokens = tokensOf(type, opclass, element)
-  if (element === undefined || !exactElements.has(element.category))
+  if (element === undefined || search === 'equal' || !exactElements.has(element.category))
     return (value) => lossy(combine(tokens(value), false))
   return (array) => (array.items.includes(null) ? lossy(combine(tokens(array), true)) : combine(tokens(array), true))
 }
 
 /** Categories of types whose values are equal if their tokens are: booleans, dates, enums, numbers and strings. */
 const exactElements = new Set('BDENS')
-
-/**
- * @param lookups the tokens that a search is expected to have
- * @param compileSearch called for each scan that is built
- */
-export function tokenPath(
-  index: IndexAccess,
-  { rel, access, conditions, total, rows }: IndexRequest,
-  c: Condition,
-  lookups: number,
-  compileSearch: () => (x: Execution) => TokenSearch,
-): Path {
-  const { builder } = rel.scope
-  const found = Math.max(1, total * selectivity(c))
-  const reads = { rounds: 2, spans: 1, rows: found, keys: found }
-  const keys = (): TokenScan => new TokenScan(index, compileSearch(), exprText(c.scope, c.expr))
-  return {
-    rows: Math.min(rows, found),
-    cost:
-      builder.penalty('indexscan') +
-      lookups * lookupCost +
-      found * keyedRowCost +
-      remoteCost(builder, reads, isRepeated(rel, conditions)),
-    startup: 0,
-    ordered: false,
-    keys: { served: [c], count: found, build: keys },
-    build: () => {
-      const scan = keys()
-      const options = scanOptions(rel, access, conditions)
-      // The tokens of several columns may coincide.
-      if (index.info.columns.length > 1 || options.filterSuspends) return new KeyedScan(options, scan)
-      const others = compileAll(conditions.filter((other) => other !== c))
-      const all = options.filter!
-      return new KeyedScan({ ...options, filter: (x) => (scan.isExact ? others.eval(x) : all(x)) }, scan, {
-        isExact: () => scan.isExact,
-        uses: others.uses,
-      })
-    },
-  }
-}

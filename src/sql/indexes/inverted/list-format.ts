@@ -8,9 +8,10 @@
  * A posting is a suffix, front-coded against the one before it. docs/formats/rows.md has the details.
  */
 import { knobs } from '../../../base/index.ts'
-import { ByteWriter, copyOf } from '../../../encoding/index.ts'
-import type { Slab, Span } from '../../../storage/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { prefixEnd, type Slab, type Span } from '../../../storage/index.ts'
 import type { EntrySink, TermSink } from '../../execute/modify/index-writer.ts'
+import type { IndexAccess } from '../../execute/tables.ts'
 
 /** Format: the byte after the storage id. A loose entry has 01 there. */
 const chunkSpace = 3
@@ -19,11 +20,16 @@ const spaceAt = 4
 /** Format: stands for two lengths that do not fit in four bits each. They follow as u16. */
 const longLengths = 0xff
 
-/** Returns the prefix of a token's chunks, given that of its loose entries. */
-export function chunkPrefix(loosePrefix: Uint8Array): Uint8Array {
-  const prefix = copyOf(loosePrefix, 0, loosePrefix.length)
-  prefix[spaceAt] = chunkSpace
-  return prefix
+/** Returns the span of a token's chunks or loose entries, or of those of all tokens that begin with it. */
+export function tokenSpan({ codec }: IndexAccess, token: string, inLists: boolean, isPrefix = false): Span {
+  const key = new ByteWriter(32)
+  codec.start(key)
+  codec.write(0, token, key)
+  // A text's key ends with a zero byte.
+  if (isPrefix) key.length--
+  if (inLists) key.buffer[spaceAt] = chunkSpace
+  const start = key.copy()
+  return { start, end: prefixEnd(start) }
 }
 
 export function markSpan(storage: number): Span {
@@ -106,6 +112,7 @@ export class ChunkReader {
   bytes: Uint8Array = new Uint8Array(32)
   readonly start = 0
   end = 0
+  #slab: Slab | undefined
   #chunk: Uint8Array = this.bytes
   #at = 0
   #chunkEnd = 0
@@ -113,6 +120,11 @@ export class ChunkReader {
   /** Returns the length of the suffix in a chunk's key. */
   static keySuffixLength(bytes: Uint8Array, valueStart: number): number {
     return (bytes[valueStart] << 8) | bytes[valueStart + 1]
+  }
+
+  get slab(): Slab {
+    const { bytes } = this
+    return this.#slab?.bytes === bytes ? this.#slab : (this.#slab = { bytes, view: new DataView(bytes.buffer) })
   }
 
   open(chunk: Uint8Array, start: number, end: number): void {

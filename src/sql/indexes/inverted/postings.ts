@@ -168,9 +168,15 @@ export class TokenPostings extends Postings {
   }
 }
 
+/** The postings of a prefix that are read before any row, and then for each row, which costs about as much as they do. */
+const firstPrefixPostings = 64
+const prefixPostingsPerRow = 8
+
 /** The rows of all tokens with one prefix. They are in the order of their tokens, so all are read and sorted first. */
 export class PrefixPostings extends Postings {
   reads = 0
+  /** The postings read. */
+  loaded = 0
   readonly #span: Span
   #cursor: EngineCursor | undefined
   readonly #found = new Set<string>()
@@ -186,15 +192,32 @@ export class PrefixPostings extends Postings {
     this.#span = span
   }
 
+  get isLoaded(): boolean {
+    return this.#sorted !== undefined
+  }
+
+  /** The entries of the next batch, which about doubles the postings read. */
+  get limit(): number {
+    const postings = Math.max(firstPrefixPostings, this.loaded)
+    return this.#chunk ? Math.min(knobs.maxChunkBatch, 2 + (postings >> 6)) : Math.min(knobs.maxPostingBatch, postings)
+  }
+
+  /** Reads one batch: ROW, WAIT or YIELD. */
+  load(x: Execution): Step {
+    if (x.spent) return YIELD
+    this.#cursor ??= x.tx.cursor(this.#span)
+    const step = this.#cursor.next(this.limit)
+    x.blocker = this.#cursor
+    if (step === WAIT) return WAIT
+    if (step === END) this.#sorted = [...this.#found].sort()
+    else this.#collect(x, this.#cursor)
+    return ROW
+  }
+
   advance(x: Execution, target: Suffix): Step {
     while (this.#sorted === undefined) {
-      if (x.spent) return YIELD
-      this.#cursor ??= x.tx.cursor(this.#span)
-      const step = this.#cursor.next(this.#chunk && knobs.maxChunkBatch)
-      x.blocker = this.#cursor
-      if (step === WAIT) return WAIT
-      if (step === END) this.#sorted = [...this.#found].sort()
-      else this.#collect(x, this.#cursor)
+      const step = this.load(x)
+      if (step !== ROW) return step
     }
     const least = keyText(target.bytes, target.start, target.end)
     while (this.#at < this.#sorted.length && this.#sorted[this.#at] < least) this.#at++
@@ -209,6 +232,7 @@ export class PrefixPostings extends Postings {
     let bytes = 0
     const add = (from: Uint8Array, start: number, end: number): void => {
       const { size } = this.#found
+      this.loaded++
       if (this.#found.add(keyText(from, start, end)).size > size) bytes += 64 + end - start
     }
     for (let i = 0; i < batch.count; i++) {
@@ -333,5 +357,38 @@ export class Intersection extends Combination {
   override close(x: Execution): void {
     super.close(x)
     for (const list of this.#excluded) list.close(x)
+  }
+}
+
+/**
+ * A lossy intersection with prefixes. A prefix cannot be sought, and may have any number of postings, so it is read in step with
+ * the rows that the other lists return, and narrows them once it is complete. Without other lists, the shortest prefix comes first.
+ */
+export class PrefixIntersection extends Combination {
+  #known: Postings | undefined
+  #pending: PrefixPostings[]
+  #returned = 0
+
+  constructor(known: Postings | undefined, prefixes: PrefixPostings[]) {
+    super(known === undefined ? prefixes : [known, ...prefixes])
+    this.#known = known
+    this.#pending = prefixes
+  }
+
+  advance(x: Execution, target: Suffix): Step {
+    while (this.#pending.length > 0) {
+      const next = this.#pending.reduce((a, b) => (b.loaded < a.loaded ? b : a))
+      const known = this.#known
+      if (known !== undefined && next.loaded >= firstPrefixPostings + prefixPostingsPerRow * this.#returned) break
+      const step = next.load(x)
+      if (step !== ROW) return step
+      if (!next.isLoaded) continue
+      this.#pending = this.#pending.filter((other) => other !== next)
+      this.#known = known === undefined ? next : new Intersection([next, known], [], undefined, false)
+    }
+    const step = this.#known!.advance(x, target)
+    if (step !== ROW) return step
+    this.#returned++
+    return this.select(this.#known!)
   }
 }

@@ -4,7 +4,7 @@ import type { QueryNode } from '../../types/string/tsquery.ts'
 import { entryToken, isWholeToken } from './tokens.ts'
 
 export type TokenQuery =
-  | { readonly kind: 'token' | 'prefix'; readonly token: string }
+  | { readonly kind: 'token' | 'prefix'; readonly token: string; readonly isEveryRow?: true }
   | { readonly kind: 'any'; readonly parts: readonly TokenQuery[] }
   | { readonly kind: 'all'; readonly parts: readonly TokenQuery[]; readonly without: readonly TokenQuery[] }
 
@@ -19,7 +19,11 @@ export const noRows: TokenSearch = { query: { kind: 'any', parts: [] }, isExact:
 
 /** Every row whose value is not NULL has the empty token. */
 export function everyRow(column: number): TokenSearch {
-  return { query: { kind: 'token', token: entryToken('', column) }, isExact: false }
+  return { query: { kind: 'token', token: entryToken('', column), isEveryRow: true }, isExact: false }
+}
+
+export function isEveryRow({ query }: TokenSearch): boolean {
+  return 'isEveryRow' in query
 }
 
 export function withToken(token: string, column: number, kind: 'token' | 'prefix' = 'token'): TokenSearch {
@@ -27,8 +31,8 @@ export function withToken(token: string, column: number, kind: 'token' | 'prefix
 }
 
 export function anyOf(parts: readonly TokenSearch[], column: number): TokenSearch {
-  if (parts.length > knobs.maxTokenAlternatives) return everyRow(column)
   if (parts.length === 1) return parts[0]
+  if (parts.length > knobs.maxTokenAlternatives || parts.some(isEveryRow)) return everyRow(column)
   return {
     query: { kind: 'any', parts: parts.map((part) => part.query) },
     isExact: parts.every((part) => part.isExact),
@@ -41,14 +45,14 @@ export function allOf(
   column: number,
   excluded: readonly TokenSearch[] = [],
 ): TokenSearch {
-  // A prefix is read to its end, however rare the other tokens are.
-  const seekable = required.filter(({ query }) => query.kind !== 'prefix')
-  const parts = (seekable.length > 0 ? seekable : required).slice(0, knobs.maxRequiredTokens)
+  const parts = required.filter((part) => !isEveryRow(part)).slice(0, knobs.maxRequiredTokens)
   const without = excluded
     .filter(({ query, isExact }) => isExact && query.kind !== 'prefix')
     .slice(0, knobs.maxRequiredTokens)
   const isExact =
-    parts.length === required.length && without.length === excluded.length && parts.every((part) => part.isExact)
+    parts.length === required.length &&
+    without.length === excluded.length &&
+    parts.every((part) => part.isExact && (part.query.kind !== 'prefix' || parts.length === 1))
   const queries = (parts.length > 0 ? parts : [everyRow(column)]).map((part) => part.query)
   if (queries.length === 1 && without.length === 0) return { query: queries[0], isExact }
   return { query: { kind: 'all', parts: queries, without: without.map((part) => part.query) }, isExact }

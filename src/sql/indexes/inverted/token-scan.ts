@@ -1,14 +1,20 @@
 /** The keys of the rows that a search finds in an inverted index, in key order. */
 import { knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
-import { ByteWriter } from '../../../encoding/index.ts'
-import { prefixEnd } from '../../../storage/index.ts'
 import type { WantedScan } from '../../../transaction/index.ts'
 import type { Execution, NodeDescription } from '../../execute/execution.ts'
 import { KeyScan, keyScanDescription } from '../../execute/scan/key-scan.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
-import { ChunkReader, chunkPrefix, markSpan } from './list-format.ts'
+import { ChunkReader, markSpan, tokenSpan } from './list-format.ts'
 import { ListPostings } from './list-postings.ts'
-import { Intersection, KeptSuffix, type Postings, PrefixPostings, TokenPostings, Union } from './postings.ts'
+import {
+  Intersection,
+  KeptSuffix,
+  type Postings,
+  PrefixIntersection,
+  PrefixPostings,
+  TokenPostings,
+  Union,
+} from './postings.ts'
 import type { TokenQuery, TokenSearch } from './token-query.ts'
 
 export class TokenScan extends KeyScan {
@@ -71,21 +77,21 @@ export class TokenScan extends KeyScan {
       return new Union(query.parts.map((part) => this.#postingsOf(part, inLists, first, onDrop)))
     if (query.kind === 'all') {
       const lists = query.parts.map((part) => this.#postingsOf(part, inLists, first, onDrop))
-      return new Intersection(
-        lists,
-        query.without.map((part) => this.#postingsOf(part, inLists, first, undefined)),
-        onDrop,
-        onDrop !== undefined && !this.isExact,
-      )
+      const prefixes = lists.length === 1 ? [] : lists.filter((list) => list instanceof PrefixPostings)
+      const others = lists.filter((list) => prefixes.length === 0 || !(list instanceof PrefixPostings))
+      const without = query.without.map((part) => this.#postingsOf(part, inLists, first, undefined))
+      const known =
+        others.length === 0
+          ? undefined
+          : new Intersection(others, without, onDrop, onDrop !== undefined && !this.isExact)
+      return prefixes.length === 0 ? known! : new PrefixIntersection(known, prefixes)
     }
-    const key = new ByteWriter(32)
-    this.#index.codec.start(key)
-    this.#index.codec.write(0, query.token, key)
-    // A text's key ends with a zero byte.
-    if (query.kind === 'prefix') key.length--
-    const start = inLists ? chunkPrefix(key.copy()) : key.copy()
-    const span = { start, end: prefixEnd(start) }
-    if (query.kind === 'prefix') return new PrefixPostings(span, inLists ? new ChunkReader() : undefined)
+    const span = tokenSpan(this.#index, query.token, inLists, query.kind === 'prefix')
+    if (query.kind === 'prefix') {
+      const postings = new PrefixPostings(span, inLists ? new ChunkReader() : undefined)
+      first.push({ span, limit: postings.limit })
+      return postings
+    }
     const limit = inLists ? Math.min(knobs.maxChunkBatch, 1 + (this.#firstBatch >> 5)) : this.#firstBatch
     first.push({ span, limit })
     return inLists ? new ListPostings(span, limit) : new TokenPostings(span, limit)

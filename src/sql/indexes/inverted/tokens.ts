@@ -76,6 +76,16 @@ export function keyToken(key: string): string {
   return `k:${key}`
 }
 
+/** The tokens of jsonb_ops that a scalar may have: a string in an array counts as a key. */
+export function scalarTokens(value: Jsonb): string[] {
+  return [...new Set(jsonParts(value, true, jsonParts(value, false)))]
+}
+
+/** The token of jsonb_path_ops for a scalar under some keys. */
+export function pathToken(value: Jsonb, keys: readonly string[]): string {
+  return [scalar(value), ...keys, ''].join('\u0001')
+}
+
 function* jsonPaths(value: Jsonb, path: string): Iterable<string> {
   if (Array.isArray(value)) for (const item of value) yield* jsonPaths(item, path)
   else if (value instanceof JsonObject)

@@ -18,7 +18,14 @@ import type { IndexRequest } from '../../plan/index-planner.ts'
 import type { Path } from '../../plan/paths/access-path.ts'
 import { compileBound } from '../../plan/paths/key-bounds.ts'
 import { distinctKeys, keyedPath } from '../../plan/paths/keyed-path.ts'
-import { leadingEqualities, type RangeWindow, wholeWindow, windowCondition } from '../../plan/paths/range-window.ts'
+import { itemCount } from '../../plan/paths/operands.ts'
+import {
+  keysInWindows,
+  leadingEqualities,
+  type RangeWindow,
+  wholeWindow,
+  windowOperand,
+} from '../../plan/paths/range-window.ts'
 import type { SqlRange } from '../../types/container/range.ts'
 import { Numeric, toFloat } from '../../types/number/numeric.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -104,40 +111,42 @@ function rangePaths(index: IndexAccess, request: IndexRequest): Path[] {
     conditions,
     scalars.map((i) => columns[i]),
   )
-  const window = windowCondition(rel, conditions, columns[rangeColumnOf(index.info)])
+  const window = windowOperand(rel, conditions, columns[rangeColumnOf(index.info)])
   const served = [...fixed, ...(window === undefined ? [] : [window])].map(({ condition }) => condition)
   if (served.length === 0) return []
   const skipped = scalars.slice(fixed.length)
   const seeks =
     window === undefined
       ? 1
-      : usualClasses *
+      : itemCount(window) *
+        usualClasses *
         distinctKeys(
           request,
           skipped.map((i) => columns[i]),
         )
   return [
-    keyedPath(request, served, seeks, () => {
-      const values = fixed.map((bound) => compileBound(bound).eval)
-      const windowOf = window?.compile()
-      const bind = (x: Execution): Skipping | undefined => {
-        const prefix = keyPrefix(
-          index.codec,
-          values.map((value) => value(x)),
-          scalars,
-        )
-        const wanted = windowOf?.(x) ?? wholeWindow
-        return (
-          prefix && {
-            prefix,
-            leadingEnd: (bytes, at) => skipColumns(index.codec, skipped, bytes, at) + 1,
-            rangeUnder: (leading) => rangeUnder(leading, wanted),
-          }
-        )
-      }
-      const text = conjunctionText(served.map(({ scope, expr }) => exprText(scope, expr)))
-      return new SkipScan(index, false, bind, keyScanDescription(index.descriptor.name, text))
-    }),
+    keyedPath(request, served, seeks, () =>
+      keysInWindows(window, (windowOf) => {
+        const values = fixed.map((bound) => compileBound(bound).eval)
+        const bind = (x: Execution): Skipping | undefined => {
+          const prefix = keyPrefix(
+            index.codec,
+            values.map((value) => value(x)),
+            scalars,
+          )
+          const wanted = windowOf?.(x) ?? wholeWindow
+          return (
+            prefix && {
+              prefix,
+              leadingEnd: (bytes, at) => skipColumns(index.codec, skipped, bytes, at) + 1,
+              rangeUnder: (leading) => rangeUnder(leading, wanted),
+            }
+          )
+        }
+        const text = conjunctionText(served.map(({ scope, expr }) => exprText(scope, expr)))
+        return new SkipScan(index, false, bind, keyScanDescription(index.descriptor.name, text))
+      }),
+    ),
   ]
 }
 

@@ -12,7 +12,7 @@
  * Nobody writes an entry twice, and only upkeep takes entries out: writers never meet in an index. An entry counts while its row has
  * the vector.
  *
- * After SPFresh (Xu et al., SOSP 2023). Not here: finding centroids (clustering.ts), searches (neighbour-scan.ts), upkeep
+ * After SPFresh (Xu et al., SOSP 2023). Not here: finding centroids (clustering.ts), searches (cell-search.ts), upkeep
  * (cell-maintenance.ts).
  */
 import { ROW, successor } from '../../../base/index.ts'
@@ -24,8 +24,6 @@ import { latest } from '../../execute/modify/row-locks.ts'
 import type { Writing } from '../../execute/modify/row-writer.ts'
 import type { IndexAccess } from '../../execute/tables.ts'
 import { operatorClasses } from '../../functions/catalog-rows.ts'
-import { floatVectorCode } from '../../functions/extensions/float-vector.ts'
-import { halfVectorCode } from '../../functions/extensions/half-vector.ts'
 import type { DatabaseService } from '../../session/modules.ts'
 
 export type Vector = Float32Array
@@ -37,21 +35,17 @@ export const fewEntries = 64
 
 // ---- vectors
 
-/** What an operator class compares. */
-export interface Metric {
-  /** As the operator computes it. */
-  readonly distance: (a: Vector, b: Vector) => number
-  readonly by: 'distance' | 'angle' | 'product'
-}
+/** The distance of an operator class. */
+export type Metric = 'euclidean' | 'taxicab' | 'angle' | 'product'
 
 const byClass: Readonly<Record<string, Metric>> = {
-  vector_l2_ops: { distance: floatVectorCode.l2_distance as Metric['distance'], by: 'distance' },
-  vector_ip_ops: { distance: floatVectorCode.vector_negative_inner_product as Metric['distance'], by: 'product' },
-  vector_cosine_ops: { distance: floatVectorCode.cosine_distance as Metric['distance'], by: 'angle' },
-  halfvec_l2_ops: { distance: halfVectorCode.halfvec_l2_distance, by: 'distance' },
-  halfvec_l1_ops: { distance: halfVectorCode.halfvec_l1_distance, by: 'distance' },
-  halfvec_ip_ops: { distance: halfVectorCode.halfvec_negative_inner_product, by: 'product' },
-  halfvec_cosine_ops: { distance: halfVectorCode.halfvec_cosine_distance, by: 'angle' },
+  vector_l2_ops: 'euclidean',
+  vector_ip_ops: 'product',
+  vector_cosine_ops: 'angle',
+  halfvec_l2_ops: 'euclidean',
+  halfvec_l1_ops: 'taxicab',
+  halfvec_ip_ops: 'product',
+  halfvec_cosine_ops: 'angle',
 }
 
 /** By the operator class's object id; each method has its own. */
@@ -62,19 +56,15 @@ export function metricOf({ columns }: IndexInfo): Metric {
 }
 
 /** What brings a vector to where it lies among the centroids: of directions it has length 1. Infinite when it has none. */
-export function scaleOf({ by }: Metric, v: Vector): number {
-  if (by !== 'angle') return 1
+export function scaleOf(metric: Metric, v: Vector): number {
+  if (metric !== 'angle') return 1
   let square = 0
   for (let i = 0; i < v.length; i++) square += v[i] * v[i]
   return 1 / Math.sqrt(square)
 }
 
-/**
- * The squared distance of a vector from a centroid, less what is the same for all centroids.
- *
- * @param lengths 0 to leave the centroid's length out: then it is the greatest product that is nearest
- */
-export function remoteness(centroids: Vector, at: number, v: Vector, scale: number, lengths = 1): number {
+/** The squared distance of a vector from a centroid, less the part that is the same for all centroids. */
+function remoteness(centroids: Vector, at: number, v: Vector, scale: number): number {
   let product = 0
   let square = 0
   for (let i = 0; i < v.length; i++) {
@@ -82,7 +72,7 @@ export function remoteness(centroids: Vector, at: number, v: Vector, scale: numb
     product += c * v[i]
     square += c * c
   }
-  return lengths * square - 2 * scale * product
+  return square - 2 * scale * product
 }
 
 /** The number of the nearest centroid. */

@@ -9,7 +9,7 @@
 
 import { functionRow } from '../../bind/calls.ts'
 import { spend } from '../../bind/effort.ts'
-import { everyChild } from '../../bind/scope.ts'
+import { everyChild, rowCtid } from '../../bind/scope.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
@@ -65,7 +65,10 @@ function isComparison(operator = 0): boolean {
 
 function isQuiet(scope: PlanScope, e: Expr): boolean {
   if (e.kind === 'func' && e.operator === undefined)
-    return e.func < firstUserOid && widenings.test(functionRow(scope.builder.context, e.func)!.source)
+    return (
+      e.func === rowCtid ||
+      (e.func < firstUserOid && widenings.test(functionRow(scope.builder.context, e.func)!.source))
+    )
   if (e.kind === 'func' || e.kind === 'anyall') return isComparison(e.operator)
   if (e.kind === 'rowcompare') return e.operators.every((operator) => isComparison(operator))
   if (e.kind === 'distinct') return e.operator < firstUserOid

@@ -21,7 +21,7 @@ import { relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { type Compiled, compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
-import { type IndexRequest, indexPlanners, type NearestFirst } from '../index-planner.ts'
+import { type IndexRequest, indexPlanners } from '../index-planner.ts'
 import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
@@ -31,6 +31,7 @@ import { intersectionPath, type KeyPath } from './intersection-path.ts'
 import { atLeast, boundsOf, equal, implied } from './key-bounds.ts'
 import { replacedScan } from './replaced-path.ts'
 import { countIfBuilt, countScans } from './scan-counts.ts'
+import { tidPaths } from './tid-path.ts'
 import { unionPath } from './union-path.ts'
 
 /** Cost units are those of PostgreSQL: one sequential page is 1. */
@@ -95,13 +96,12 @@ export function relationPaths(
   available: ReadonlySet<Rel>,
   access: TableAccess,
   order?: Order,
-  nearest?: NearestFirst,
 ): Path[] {
   const usable = conditions.filter((c) => {
     for (const r of c.rels) if (r !== rel && !available.has(r)) return false
     return true
   })
-  const whole = (): Path[] => wholeTablePaths(rel, usable, access, order, nearest)
+  const whole = (): Path[] => wholeTablePaths(rel, usable, access, order)
   return rel.scope.builder.fragmentInputs?.slicePaths(rel, access, usable, whole) ?? whole()
 }
 
@@ -110,7 +110,6 @@ function wholeTablePaths(
   usable: readonly Condition[],
   access: TableAccess,
   order: Order | undefined,
-  nearest: NearestFirst | undefined,
 ): Path[] {
   const { scope } = rel
   const total = relationRows(scope, access.descriptor.oid)
@@ -139,7 +138,7 @@ function wholeTablePaths(
     ordered: false,
     build: () => withReadsAbove(usable, (own) => wholeScan(rel, access, own, total)),
   })
-  const request = { rel, access, conditions: usable, total, rows, order, nearest }
+  const request = { rel, access, conditions: usable, total, rows, order }
   scanObservers.get(scope.builder.context)?.(request)
   const implying = withInlinedConditions(usable)
   out.push(...indexPaths(implying === usable ? request : { ...request, conditions: implying }))
@@ -246,7 +245,7 @@ function currentPath(rel: Rel, access: TableAccess, current: Condition, conditio
 /** Asks the method of each valid index, the primary key included, for its paths. */
 function indexPaths(request: IndexRequest): Path[] {
   const { rel, access, conditions } = request
-  return access.searchable.concat(access.leadingIndex ?? [], access.exclusions).flatMap((index) => {
+  const byIndex = access.searchable.concat(access.leadingIndex ?? [], access.exclusions).flatMap((index) => {
     const { build, predicate } = index.info
     if (build || (predicate !== undefined && !implied(rel, predicate, conditions))) return []
     if (hasOutdatedKeys(rel.scope.builder.context, index.descriptor)) return []
@@ -262,6 +261,7 @@ function indexPaths(request: IndexRequest): Path[] {
       for (const way of [path, path.keys]) if (way) countIfBuilt(way, rel.scope.builder, index.descriptor.oid)
     return paths
   })
+  return byIndex.concat(tidPaths(request))
 }
 
 /** @param read the rows that the scan may read, if it gets them from a cursor */

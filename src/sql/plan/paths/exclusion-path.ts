@@ -12,7 +12,8 @@ import type { IndexRequest } from '../index-planner.ts'
 import type { Path } from './access-path.ts'
 import { compileBound } from './key-bounds.ts'
 import { keyedPath } from './keyed-path.ts'
-import { leadingEqualities, type RangeWindow, windowCondition } from './range-window.ts'
+import { itemCount } from './operands.ts'
+import { keysInWindows, leadingEqualities, type RangeWindow, windowOperand } from './range-window.ts'
 
 export function exclusionPaths(index: IndexAccess, request: IndexRequest): Path[] {
   const { rel, access, conditions } = request
@@ -26,7 +27,7 @@ export function exclusionPaths(index: IndexAccess, request: IndexRequest): Path[
   )
   const [next] = others
   const type = index.codec.columns[next]?.type
-  const window = type instanceof RangeType ? windowCondition(rel, conditions, columns[next]) : undefined
+  const window = type instanceof RangeType ? windowOperand(rel, conditions, columns[next]) : undefined
   const served = [...fixed, ...(window === undefined ? [] : [window])].map(({ condition }) => condition)
   // A row with a NULL in any column has no entry.
   const isPresent = (i: number): boolean =>
@@ -35,25 +36,26 @@ export function exclusionPaths(index: IndexAccess, request: IndexRequest): Path[
   const isDeferrable = access.descriptor.constraints.some((c) => c.index === index.descriptor.oid && c.deferrable)
   const isApart = others.length === 1 && exclusion![next] === '&&' && !isDeferrable
   return [
-    keyedPath(request, served, 1, () => {
-      const values = fixed.map((bound) => compileBound(bound).eval)
-      const windowOf = window?.compile()
-      const bind = (x: Execution): ExclusionRange[] => {
-        const prefix = keyPrefix(
-          index.codec,
-          values.map((value) => value(x)),
-          equal,
-        )
-        if (prefix === undefined) return []
-        // The guard's key is the prefix and 0xff.
-        if (windowOf === undefined)
-          return storedPrefixes(prefix).map((start) => ({ start, end: Uint8Array.of(...start, 0xff) }))
-        const wanted = windowOf(x)
-        return storedPrefixes(prefix).flatMap((stored) => rangesOf(stored, type as RangeType, wanted, isApart))
-      }
-      const text = conjunctionText(served.map(({ scope, expr }) => exprText(scope, expr)))
-      return new ExclusionScan(index, next ?? 0, bind, keyScanDescription(index.descriptor.name, text))
-    }),
+    keyedPath(request, served, window ? itemCount(window) : 1, () =>
+      keysInWindows(window, (windowOf) => {
+        const values = fixed.map((bound) => compileBound(bound).eval)
+        const bind = (x: Execution): ExclusionRange[] => {
+          const prefix = keyPrefix(
+            index.codec,
+            values.map((value) => value(x)),
+            equal,
+          )
+          if (prefix === undefined) return []
+          // The guard's key is the prefix and 0xff.
+          if (windowOf === undefined)
+            return storedPrefixes(prefix).map((start) => ({ start, end: Uint8Array.of(...start, 0xff) }))
+          const wanted = windowOf(x)
+          return storedPrefixes(prefix).flatMap((stored) => rangesOf(stored, type as RangeType, wanted, isApart))
+        }
+        const text = conjunctionText(served.map(({ scope, expr }) => exprText(scope, expr)))
+        return new ExclusionScan(index, next ?? 0, bind, keyScanDescription(index.descriptor.name, text))
+      }),
+    ),
   ]
 }
 

@@ -18,9 +18,9 @@ export function keyedPath(
   served: readonly Condition[],
   seeks: number,
   keys: () => KeyScan,
+  count = Math.max(1, total * combinedSelectivity(served)),
 ): Path {
   const { builder } = rel.scope
-  const count = Math.max(1, total * combinedSelectivity(served))
   const reads = { rounds: 1 + seeks, spans: seeks, rows: count, keys: count }
   const startup = builder.penalty('indexscan')
   return {

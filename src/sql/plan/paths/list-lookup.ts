@@ -8,7 +8,7 @@
  * Not here: which of the two is taken (problem-path.ts).
  */
 import { knobs, probe } from '../../../base/index.ts'
-import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
+import { conjuncts, raise, rowCtid, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Query, SubLink } from '../../query.ts'
@@ -95,14 +95,16 @@ function lookup(
   if (!knobs.listLookup) return undefined
   const column = columnOf(scope, left)
   const row = operatorByOid(operator)
-  if (column === undefined || row?.name !== '=' || (maxItems === undefined && !isIndexed(scope, column, true)))
-    return undefined
+  const isCtid = left.kind === 'func' && left.func === rowCtid && maxItems === undefined
+  const isSearchable = isCtid || (column !== undefined && (maxItems !== undefined || isIndexed(scope, column, true)))
+  if (row?.name !== '=' || !isSearchable) return undefined
   const type = typeOf(scope, query.targets.find((t) => !t.junk)!.expr.type)
   if (type.array === 0 || isTrueArray(type) || hasVolatile(scope, query)) return undefined
   const right: Expr = { kind: 'sublink', link: 'array', query, type: type.array, typmod: -1 }
   if (
     relsOf(scope, right).size > 0 ||
-    querySize(scope, query).rows > (maxItems ?? Math.min(knobs.maxLookupListItems, column.rows / 10))
+    querySize(scope, query).rows >
+      (maxItems ?? Math.min(knobs.maxLookupListItems, (column?.rows ?? Number.POSITIVE_INFINITY) / 10))
   )
     return undefined
   probe('listLookup')

@@ -1,12 +1,11 @@
 /** Conditions on a range column, as the window of values that a matching range must reach. Rows are rechecked. */
-import { functionRow } from '../../bind/calls.ts'
 import type { Execution } from '../../execute/execution.ts'
+import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import type { SqlRange } from '../../types/container/range.ts'
-import { firstUserOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
-import { compile } from '../expressions/compile.ts'
-import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import { type Bound, boundsOf, equal, type KeyColumn, matchesKey } from './key-bounds.ts'
+import type { Condition, Rel } from '../joins/rel.ts'
+import { type Bound, boundsOf, equal, type KeyColumn } from './key-bounds.ts'
+import { keysOfEach, type Operand, type OperatorRules, operandOf } from './operands.ts'
 
 export interface RangeWindow {
   /** Both are included, and null is unbounded. Undefined: only empty ranges can match. */
@@ -32,7 +31,7 @@ const containing: WindowOf = (range) => (range.empty ? wholeWindow : overlapping
 const at: WindowOf = (value) => between(value, value)
 
 /** By the operator's function: the window if the column is its first argument, and if it is its second. */
-const windows: Readonly<Record<string, readonly (WindowOf | undefined)[]>> = {
+const windows: OperatorRules<WindowOf> = {
   range_overlaps: [overlapping, overlapping],
   range_eq: [within, within],
   range_contains: [containing, within],
@@ -43,36 +42,26 @@ const windows: Readonly<Record<string, readonly (WindowOf | undefined)[]>> = {
   range_after: [after, before],
 }
 
-export interface WindowCondition {
-  readonly condition: Condition
-  compile(): (x: Execution) => RangeWindow
-}
-
-export function windowCondition(
+export function windowOperand(
   rel: Rel,
   conditions: readonly Condition[],
   key: KeyColumn,
-): WindowCondition | undefined {
-  for (const condition of conditions) {
-    const { expr, scope } = condition
-    if (expr.kind !== 'func' || expr.func >= firstUserOid || condition.volatile) continue
-    for (const [side, windowOf] of (windows[functionRow(scope.builder.context, expr.func)!.source] ?? []).entries()) {
-      const other = expr.args[1 - side]
-      if (windowOf === undefined || !matchesKey(rel, scope, expr.args[side], key) || relsOf(scope, other).has(rel))
-        continue
-      return {
-        condition,
-        compile: () => {
-          const read = compile(scope, other).eval
-          return (x) => {
-            const value = read(x)
-            return value === null ? noWindow : windowOf(value)
-          }
-        },
-      }
-    }
-  }
-  return undefined
+): Operand<WindowOf> | undefined {
+  return conditions.map((c) => operandOf(rel, c, key, windows)).find((operand) => operand !== undefined)
+}
+
+/** Returns the keys that `scanOf` finds for each of the operand's windows, or for no window if there is no operand. */
+export function keysInWindows(
+  operand: Operand<WindowOf> | undefined,
+  scanOf: (windowOf: ((x: Execution) => RangeWindow) | undefined) => KeyScan,
+): KeyScan {
+  if (operand === undefined) return scanOf(undefined)
+  return keysOfEach(operand, (read) =>
+    scanOf((x) => {
+      const value = read(x)
+      return value === null ? noWindow : operand.rule(value)
+    }),
+  )
 }
 
 /** Returns an equality with one value for each of the first keys, as far as there is one. */

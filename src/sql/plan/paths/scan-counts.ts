@@ -2,7 +2,21 @@
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import type { PlanBuilder } from '../scope.ts'
 
+let isFallback = false
+
+/** Builds a fallback, which most executions do not run. */
+export function uncounted<T>(build: () => T): T {
+  const outer = isFallback
+  isFallback = true
+  try {
+    return build()
+  } finally {
+    isFallback = outer
+  }
+}
+
 export function countScans(builder: PlanBuilder, relation: number): void {
+  if (isFallback) return
   let counter: { count: number } | undefined
   builder.resets.push((x) => {
     counter ??= x.session.service(UsageCounters).scansOf(relation)

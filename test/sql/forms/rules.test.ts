@@ -73,6 +73,12 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
     where('not coalesce(a = 1, false)'),
   ],
   allToAny: [where('a <> all (select c from u)', 'not a in (select c from u)')],
+  valuesToList: [
+    where('a in (values (1), (null))', 'a = any (array[1, null])'),
+    where('a in (select 1)', 'a = any (array[1])'),
+    where('a in (select 1 where false)'),
+    where('a in (values (b), (1))'),
+  ],
   notDistinctToEqual: [
     where('a is not distinct from 1', 'a = 1'),
     where('a is not distinct from null::int', 'a is null'),
@@ -117,6 +123,7 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
   ],
   removeUnusedJoins: [
     ['select t.id from t left join u on u.id = t.a and c = 1', 'select t.id from t'],
+    ['select t.id from u right join t on u.id = t.a', 'select t.id from t'],
     same('select t.id from t left join u on c = t.a'),
     same("select t.id from t left join u on code = 'x'::char(3)"),
   ],

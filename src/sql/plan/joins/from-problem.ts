@@ -98,7 +98,7 @@ export function addFrom(problem: Problem, scope: PlanScope, node: FromNode, null
   else if (node.join !== 'inner') problem.items.push(outerJoin(scope, node, nullable))
   else {
     for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable)
-    for (const c of conjuncts(node.on)) problem.conditions.push(condition(scope, c))
+    addWhere(problem, scope, node.on)
   }
 }
 

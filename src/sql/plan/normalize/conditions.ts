@@ -3,12 +3,16 @@
  * These rules may treat NULL as false, so they apply only to a whole condition and to the operands of its ANDs and ORs.
  */
 import { knobs, probe } from '../../../base/index.ts'
+import { deriveAll } from '../../bind/collation.ts'
 import { conjuncts, exprKey, mapChildren, raise, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { type OperatorRow, operatorByOid } from '../../functions/catalog-rows.ts'
 import type { BoolExpr, Expr, RowCompare } from '../../query.ts'
 import { boolOid } from '../../types/oids.ts'
+import { typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
+import { isOneExpression } from '../expressions/routine.ts'
+import { acts } from '../expressions/volatility.ts'
 import { containsSublink } from '../joins/rel.ts'
 import { isJoinable } from '../joins/semi-join.ts'
 import { decide } from '../parameter-values.ts'
@@ -20,6 +24,7 @@ export const conditionRules: readonly Rule<Expr>[] = [
   pushNot,
   dropTruthTest,
   allToAny,
+  valuesToList,
   notDistinctToEqual,
   liftOuterConditions,
   dropDecidedArms,
@@ -108,6 +113,27 @@ function allToAny(_scope: PlanScope, e: Expr): Expr | undefined {
   return any && not(any)
 }
 
+/** `a IN (VALUES (1), (2))` and `a IN (SELECT 1)` become `a = ANY (ARRAY[…])`, whose values statistics and indexes can use. */
+function valuesToList(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'sublink' || e.link !== 'any' || e.left!.length !== 1) return undefined
+  const { query } = e
+  const [[{ expr: output }], [entry]] = [query.targets, query.entries]
+  const isValues = entry?.kind === 'values' && query.from.length === 1 && output.kind === 'var' && output.up === 0
+  if (!isOneExpression(isValues ? { ...query, entries: [] } : query) || query.entries.length > 1) return undefined
+  const items = isValues ? entry.rows.map((row) => row[output.column - 1]) : [output]
+  const type = typeOf(scope, output.type)
+  if (
+    type.array === 0 ||
+    type.category === 'A' ||
+    !items.every((item) => item.type === type.oid && isFixed(scope, item))
+  )
+    return undefined
+  if (deriveAll(scope.builder.context, scope, items).strength !== 'default') return undefined
+  const right: Expr = { kind: 'array', element: type.oid, items, nested: false, type: type.array, typmod: -1 }
+  const [[left], [func], [operator]] = [e.left!, e.funcs!, e.operators!]
+  return { kind: 'anyall', any: true, func, operator, left, right, type: boolOid, typmod: -1 }
+}
+
 /** `c IS TRUE`, `c = true`, `coalesce(c, false)` and `CASE WHEN c THEN true END` become `c`. An index may hold such a test of a column. */
 function dropTruthTest(_scope: PlanScope, e: Expr): Expr | undefined {
   const [tested, value] = truthTest(e) ?? []
@@ -175,9 +201,7 @@ function factorOr(scope: PlanScope, e: Expr): Expr | undefined {
   if (!e.args.some(({ kind }) => kind === 'and')) return undefined
   const arms = e.args.map((arm) => conjuncts(arm))
   const keys = arms.map((arm) => new Set(arm.map(exprKey)))
-  const shared = arms[0].filter(
-    (part) => keys.every((arm) => arm.has(exprKey(part))) && !scope.isVolatile(part) && !containsSublink(part),
-  )
+  const shared = arms[0].filter((part) => keys.every((arm) => arm.has(exprKey(part))) && !acts(scope, part))
   if (shared.length === 0) return undefined
   probe('orRewrites')
   const taken = new Set(shared.map(exprKey))

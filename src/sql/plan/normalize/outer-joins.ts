@@ -4,8 +4,10 @@ import { outputsOf } from '../../bind/collation.ts'
 import { spend } from '../../bind/effort.ts'
 import { walkExpr } from '../../bind/expression-walk.ts'
 import { conjuncts, sameExpr } from '../../bind/scope.ts'
+import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, FromNode, Query, Var } from '../../query.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
+import { subqueryKeys } from '../paths/list-lookup.ts'
 import { isPlainlyStored } from '../plan.ts'
 import type { PlanScope } from '../scope.ts'
 import { columnsRead } from '../unread-columns.ts'
@@ -75,8 +77,13 @@ function nonNullIfTrue(scope: PlanScope, e: Expr | undefined): Var[] {
   if (e?.kind === 'isnull') return e.negated && !e.row ? nonNullIfKnown(scope, e.arg) : []
   if (e?.kind === 'booltest') return e.negated === (e.test === 'unknown') ? nonNullIfKnown(scope, e.arg) : []
   if (e?.kind === 'anyall') return e.any && isStrict(scope, e.func) ? nonNullIfKnown(scope, e.left) : []
-  if (e?.kind === 'sublink' && e.link === 'any' && e.test === '=')
-    return e.left!.flatMap((left, i) => (isStrict(scope, e.funcs![i]) ? nonNullIfKnown(scope, left) : []))
+  if (e?.kind === 'sublink') {
+    const { left, operators } = subqueryKeys(e) ?? { left: [], operators: [] }
+    const isCompared = (i: number): boolean => isStrict(scope, operatorByOid(operators[i])?.code ?? 0)
+    return left.length > 1 && e.test !== undefined && e.test !== '='
+      ? []
+      : left.flatMap((key, i) => (isCompared(i) ? nonNullIfKnown(scope, key) : []))
+  }
   return e === undefined ? [] : nonNullIfKnown(scope, e)
 }
 
@@ -111,15 +118,16 @@ export function removeUnusedJoins(scope: PlanScope, query: Query): Query | undef
   }
   query.from.forEach(collect)
   const unused = joins.find((node) => {
-    const { join, right, on } = node
-    if (join !== 'left' || right.kind !== 'entry' || readOutside[right.entry].size > 0) return false
+    const { join, on } = node
+    const right = join === 'right' ? node.left : node.right
+    if (join === 'inner' || join === 'full' || right.kind !== 'entry' || readOutside[right.entry].size > 0) return false
     if (on === undefined || acts(scope, on) || !matchesOnce(scope, right.entry, on)) return false
     return joins.every((other) => other === node || other.on === undefined || !reads(other.on, right.entry))
   })
   if (unused === undefined) return undefined
   const without = (node: FromNode): FromNode =>
     node === unused
-      ? unused.left
+      ? unused[unused.join === 'right' ? 'right' : 'left']
       : node.kind === 'entry'
         ? node
         : { ...node, left: without(node.left), right: without(node.right) }

@@ -22,6 +22,7 @@ import { PlanScope } from '../scope.ts'
 import { viewQuery } from '../view.ts'
 import { isGrouped } from './clauses.ts'
 import { collatesAlike, keepsGroups, uncast } from './operands.ts'
+import { tableCall } from './table-functions.ts'
 
 /** The entry whose columns are a subquery's outputs. */
 export type Outputs = Pick<Rel, 'scope' | 'entry'>
@@ -78,10 +79,11 @@ function isStored(scope: PlanScope, output: Expr): boolean {
   const entry = scope.entry(column.entry)
   const owner = entry.kind === 'cte' ? scope.outer(entry.up) : scope
   const cte = entry.kind === 'cte' ? owner.query.ctes.find(({ name }) => name === entry.name) : undefined
-  const query =
-    entry.kind === 'subquery' ? entry.query : entry.kind === 'relation' ? viewQuery(scope, entry.relation) : cte?.query
+  const body = scope.builder.functionBodies.get(tableCall(entry)?.func ?? 0)
+  const stored = entry.kind === 'relation' ? viewQuery(scope, entry.relation) : (cte?.query ?? body)
+  const query = entry.kind === 'subquery' ? entry.query : stored
   // Only a subquery that is merged into this one computes its outputs here. The branches of a set operation are asked in turn.
-  if (query === undefined || cte?.recursive) return entry.kind !== 'function'
+  if (query === undefined || cte?.recursive) return true
   return isStored(new PlanScope(scope.builder, query, owner), outputsOf(query)[column.column - 1].expr)
 }
 

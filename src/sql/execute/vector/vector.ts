@@ -101,7 +101,9 @@ export class Vector {
   take(rows: Int32Array, count: number, arena: Arena): Vector {
     const { entries, codes } = this
     if (entries !== undefined) {
-      if (entries.count === 1) return codedVector(entries, zeros, count)
+      // A shared entry would be unboxed into this arena, which may be recycled while the source is still read.
+      if (entries.count === 1)
+        return codedVector(entries.kind === 'unknown' ? takeEach(entries, zeros, 1, arena) : entries, zeros, count)
       if (!this.hasNumbers) return takeDistinct(entries, takeIntegers(codes, rows, count, arena), count, arena)
     }
     const repeats = !this.hasNumbers && 2 * this.count <= count

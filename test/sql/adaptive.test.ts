@@ -1,7 +1,10 @@
 /** Row estimates, and plans that adapt when they are wrong. */
 import assert from 'node:assert/strict'
-import { after, before, test } from 'node:test'
+import { after, before, describe, type TestContext, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
+import { ObservedRows } from '../../src/sql/plan/cost/observed-rows.ts'
+import { PlanBuilder } from '../../src/sql/plan/scope.ts'
+import { type SimCluster, simCluster } from '../../src/testing/index.ts'
 
 let db: Client
 before(async () => {
@@ -42,11 +45,12 @@ const misjudged =
 
 test('a nested loop far beyond its estimate switches to a hash join', async () => {
   const [loop] = (await planOf(misjudged)).Plans
-  assert.equal(loop['Switched to Hash Join'], 'after 256 rows')
+  const lookups = Number(/^after (\d+) rows$/.exec(loop['Switched to Hash Join'])![1])
+  assert.ok(lookups <= 256)
   assert.equal(loop['Actual Rows'], 10_000)
   assert.deepEqual(
     loop.Plans.map((input: any) => input['Actual Loops']),
-    [1, 256, 1],
+    [1, lookups, 1],
   )
 })
 
@@ -60,3 +64,66 @@ test('counted rows correct the cached plan', async () => {
   for (let i = 0; i < 3; i++) await run()
   assert.equal(await underestimates(), first + 1)
 })
+
+for (const nodes of [1, 3])
+  describe(`adaptation never hurts (nodes: ${nodes})`, () => {
+    let cluster: SimCluster
+    let client: Client
+    before(async () => {
+      cluster = await simCluster({ nodes, seed: 1 })
+      client = cluster.connect(nodes)
+      const stale = (name: string): string => `create table ${name} (id int primary key, job int, n int)
+        with (autovacuum_enabled = false); create index on ${name} (job);`
+      await client.script(`${stale('run')} ${stale('step')} insert into step values (0, 1, 0); analyze run, step;
+        insert into run select i, 1, i from generate_series(1, 3000) i; insert into step select i, 1, i from generate_series(1, 2000) i;
+        create function steps() returns setof step language plpgsql stable as $$ begin return query table step; end $$;
+        set lattice.slow_query_threshold = -1`)
+    })
+    after(() => cluster[Symbol.asyncDispose]())
+
+    /** Returns the counted work of each run, where reading a row is about 0.01. */
+    async function workOf(t: TestContext, sql: string, values: readonly unknown[][]): Promise<number[]> {
+      const { mock } = t.mock.method(ObservedRows.prototype, 'noteRun')
+      const work: number[] = []
+      for (const own of values) {
+        await client.query(sql, own)
+        work.push(mock.calls.at(-1)!.arguments[0])
+      }
+      mock.restore()
+      return work
+    }
+
+    for (const from of [
+      'run r join step s using (n) where r.job = 1 and s.job = 1',
+      'run r join steps() s on s.id = r.id where r.job = 1 and r.id <= 30',
+      'run r join steps() s on s.id = r.id where r.job = 1 and r.n - r.id = 0 and r.id - r.n = 0',
+      'run r join steps() s on s.id < r.id - 1990 and s.n = 1 where r.n - r.id = 0 and r.id - r.n = 0',
+      'run r left join steps() s on s.id = r.id where r.n - r.id = 0 and r.id - r.n = 0',
+      'run r where r.n - r.id = 0 and r.id - r.n = 0 and exists (select from steps() s where s.id = r.id)',
+    ])
+      test(`each run reads its inputs only a few times: ${from}`, async (t) => {
+        const work = await workOf(t, `select count(*) from ${from}`, [[], [], [], []])
+        assert.ok(Math.max(...work) < 1000, `${work}`)
+      })
+
+    test('a replacement plan goes if it is the costlier one', async (t) => {
+      // The planner takes the subquery for few rows, whatever its parameter.
+      const sql = 'select count(*) from generate_series(1, $1::int, 1) i join run r on r.id = i where i - i = 0'
+      const plans = t.mock.method(PlanBuilder.prototype, 'complete').mock
+      const work = await workOf(t, sql, [...new Array(40).fill([1]), [2000], [1], [1], [1]])
+      assert.deepEqual(
+        work.slice(-3).map((later) => later > 2 * work[0]),
+        [true, false, false],
+      )
+      assert.equal(plans.callCount(), 3)
+    })
+
+    test('a routine is not planned again in each call', async (t) => {
+      await client.query(`create function total() returns int language plpgsql as $$ begin
+        return (select count(*) from run r join step s using (id) where r.n - r.id = 0 and r.id - r.n = 0); end $$`)
+      for (let i = 0; i < 4; i++) await client.query('select total()')
+      const plans = t.mock.method(PlanBuilder.prototype, 'complete').mock
+      await client.query('select total()')
+      assert.equal(plans.callCount(), 0)
+    })
+  })

@@ -114,16 +114,18 @@ export const plannerKnobs = {
   minJoinSwitchRows: threshold(256, 1),
   /** Multiple of the estimated outer rows before that switch. */
   joinSwitchFactor: threshold(4, 0),
+  /** An inner side that costs more than this share of reading all its rows is a rescan, not a lookup. */
+  maxLookupCostShare: threshold(0.5, 0, 1e9),
   /** A runtime filter looks each key up twice, which pays only if it keeps less than this share of the rows. */
   runtimeFilterShare: threshold(0.5, 1e9, 0),
   /** From this size, constant VALUES are evaluated lazily and an outer join may swap its sides. */
   largeFromItemRows: threshold(1000, 1),
-  /** An outer join is planned in full for so many sets of conditions. */
-  maxOuterJoinPlans: threshold(32, 1),
   /** Subqueries of one plan that are costed again with a join condition or an order inside them. */
   maxSubqueryVariants: threshold(200, 1),
   /** Larger joins are ordered greedily. */
-  maxExhaustiveJoinItems: threshold(9, 1, 3),
+  maxExhaustiveJoinItems: threshold(10, 1, 3),
+  /** Inputs without a condition between them are joined early only if that gives at most so many rows. */
+  maxEarlyProductRows: threshold(10, 0, 1e9),
   /** Candidates that a greedy join search costs, over all its steps. */
   greedyJoinCandidates: threshold(6000, 1),
   /** Longer disjunctions are not searched for common conditions. */
@@ -134,12 +136,22 @@ export const plannerKnobs = {
   maxEquivalenceMembers: threshold(8, 2),
   /** In a smaller table, evaluating a condition on the sample costs about as much as a poor plan. */
   minSampledRows: threshold(1000, 1),
+  /** The first items of a longer list stand for the others in an estimate. */
+  maxEstimatedListItems: threshold(32, 1),
+  /** Deeper parts of a tsquery or a jsonpath are not estimated. */
+  maxEstimatedSearchDepth: threshold(32, 1),
+  /** Elements of a column that ANALYZE counts at once. It then drops the rarest half. */
+  maxCountedElements: threshold(20_000, 20),
   /** A row count that misses its estimate by this factor makes the statement plan again. */
   feedbackErrorFactor: threshold(10, 2),
   /** Below this, a wrong estimate costs less than planning again. */
   minFeedbackRows: threshold(1000, 1),
   /** Bounds the planning work that feedback causes for one statement. */
   maxFeedbackCorrections: threshold(8, 1),
+  /** A plan that feedback has made is compared with its predecessor for so many runs. */
+  replacementTrialRuns: threshold(16, 1),
+  /** It is rejected above this multiple of the predecessor's work. The margin keeps a plan that has not changed. */
+  replacementWorkFactor: threshold(1.05, 0.5),
   /** A plan watches the growth of smaller tables. Automatic ANALYZE follows the others soon enough. */
   maxWatchedTableRows: threshold(10_000, 100),
   /** Growth of a watched table that outdates a plan. */
@@ -162,8 +174,6 @@ export const plannerKnobs = {
   compileThresholdScale: threshold(1, 0, 0.004),
   /** Multiplies lattice.batch_rows. */
   batchRowsScale: threshold(1, 0),
-  /** FROM items of one statement that cardinality feedback tells apart. */
-  maxObservedEntries: threshold(1000, 2),
 }
 
 export const plannerProbes = [
@@ -191,6 +201,9 @@ export const plannerProbes = [
   'semiJoins',
   'adaptiveJoins',
   'cardinalityFeedback',
+  'replacementPlanRejected',
+  'estimatesByValue',
+  'rareElementsDropped',
   'carriedColumns',
   'bulkInsert',
   'generatedExpressions',

@@ -644,6 +644,15 @@ export interface ColumnStatistics {
   readonly commonFrequencies: readonly number[]
   readonly histogram: readonly string[]
   readonly correlation: number
+  readonly elements?: ElementStatistics | undefined
+}
+
+/** The most common elements of a column of containers (elements.ts), with the fraction of rows that have each. */
+export interface ElementStatistics {
+  readonly values: readonly string[]
+  readonly frequencies: readonly number[]
+  /** Of a typical element that is not listed. */
+  readonly rareFrequency: number
 }
 
 /** What was found for a statistics object. */
@@ -669,6 +678,8 @@ export interface StatisticsDescriptor {
   readonly bytes: number
   readonly columns: Readonly<Record<number, ColumnStatistics>>
   readonly joint?: readonly JointStatistics[]
+  /** Of the expressions of indexes, by `exprKey`. */
+  readonly expressions?: Readonly<Record<string, ColumnStatistics>> | undefined
 }
 
 export type Descriptor =

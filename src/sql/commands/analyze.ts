@@ -1,6 +1,6 @@
 /** ANALYZE: samples a table, and records its size and the distribution of each column. */
 
-import { ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { ROW, type Step, since, WAIT, YIELD } from '../../base/index.ts'
 import type { EntryBatch } from '../../storage/index.ts'
 import type {
   ColumnStatistics,
@@ -15,6 +15,8 @@ import { rowSpan } from '../execute/tables.ts'
 import type { CallContext, CatalogAccess, DdlContext, Waiting } from '../session/contexts.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 import { columnStatistics, inSlices, WideValue } from './column-statistics.ts'
+import { ElementSample } from './element-statistics.ts'
+import { indexExpressions, type RowValue } from './index-expressions.ts'
 import { jointStatistics, type SampledColumn } from './multicolumn-statistics.ts'
 import { RowSample, sampleRows } from './row-sample.ts'
 
@@ -25,6 +27,12 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
   yield* readOwnReplicas(session, relation)
   const cursor = tx.cursor(rowSpan(relation))
   const sample = new RowSample(access)
+  const stored = sample.columns.map(
+    (n): RowValue => ({ type: access.types[n - 1], columns: [n], of: ([value]) => value }),
+  )
+  const isUpgraded = session.database.store.versionGate.allows(since.newDefinitions)
+  const computed = isUpgraded ? indexExpressions(session, relation) : new Map<string, RowValue>()
+  const elements = new ElementSample(session, access, isUpgraded ? [...stored, ...computed.values()] : [])
   let rows = 0
   let bytes = 0
   // Reservoir sampling (Vitter's R): every row has the same chance.
@@ -57,6 +65,7 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
       if (step !== ROW) break
       if (session.sliceSpent) yield YIELD
       sampleRowBatch(cursor.batch)
+      yield* elements.add(cursor.batch)
     }
   } finally {
     cursor.close()
@@ -68,9 +77,19 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
   for (const [i, number] of sample.columns.entries()) {
     const type = access.types[number - 1]
     const valueAt = (row: number): Value => sample.value(row, i)
-    columns[number] = yield* columnStatistics(session, valueAt, sample.size, rows, type)
+    const target = Math.max(0, relation.columns[number - 1].statisticsTarget ?? 0) || undefined
+    const found = yield* columnStatistics(session, valueAt, sample.size, rows, type, target)
+    columns[number] = { ...found, elements: elements.statisticsOf(stored[i]) }
     if (objects.some((o) => o.columns.includes(number)))
       needed.set(number, yield* sampledColumn(session, valueAt, sample.size, type))
+  }
+  const expressions: Record<string, ColumnStatistics> = {}
+  for (const [key, value] of computed) {
+    const ofElements = elements.statisticsOf(value)
+    // Containers, such as a text's words, take long to compute, and their whole values say little.
+    const size = ofElements === undefined ? sample.size : 0
+    const found = yield* columnStatistics(session, (row) => sample.computed(row, value), size, rows, value.type)
+    expressions[key] = { ...found, elements: ofElements }
   }
   for (const object of objects) {
     const before = session.catalog.statistics(relation.oid)?.joint?.find((j) => j.oid === object.oid)
@@ -84,6 +103,7 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
     bytes,
     columns,
     joint: joint.length === 0 ? undefined : joint,
+    expressions: computed.size === 0 ? undefined : expressions,
   }
   session.change('statistics', relation.oid, descriptor)
 }

@@ -30,7 +30,7 @@ const columns: Record<string, [oid: number, cell: (row: number) => Value, distin
   'unique integers': [int4, (row) => (row * 7919) % 100_003, -1],
   'unique texts': [text, digest, -1],
   'texts with one prefix': [text, (row) => `Ticket ${digest(row)}`, -1],
-  'repeated texts': [text, (row) => digest(row % 100), 100],
+  'repeated texts': [text, (row) => digest(row % 210), 210],
 }
 
 for (const [name, [oid, cell, distinct]] of Object.entries(columns))
@@ -46,3 +46,8 @@ for (const [name, [oid, cell, distinct]] of Object.entries(columns))
     const bounds = Array.from({ length: 101 }, (_, i) => String(values[Math.floor((i * (sampled - 1)) / 100)]))
     assert.deepEqual(found.histogram, bounds)
   })
+
+test('every value of a column with few is listed', () => {
+  const found = analyze(int4, (row) => (row < 3 ? -1 : row % 150))
+  assert.deepEqual([found.commonValues.length, found.commonFrequencies.at(-1), found.histogram], [151, 0.0001, []])
+})

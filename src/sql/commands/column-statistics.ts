@@ -9,7 +9,11 @@ import { abbreviatesIntegers, abbreviatorOf } from '../types/abbreviation.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 
 const buckets = 100
-const mostCommon = 100
+
+/** Shortens a frequency's JSON. */
+export function rounded(frequency: number): number {
+  return Number(frequency.toPrecision(7))
+}
 
 /** Stands for a wide value, which is not compared with others: it counts as the only one of its kind. */
 export class WideValue {
@@ -137,6 +141,7 @@ function bucketBounds({ size, counts, value }: Groups, common: readonly number[]
 /**
  * @param valueAt decodes the column in a row of the sample, which has `sampled` rows
  * @param total the table's row count
+ * @param mostCommon the number of values to list. A column with up to twice as many lists all, and needs no histogram
  */
 export function* columnStatistics(
   session: Waiting & CatalogAccess,
@@ -144,6 +149,7 @@ export function* columnStatistics(
   sampled: number,
   total: number,
   type: Type,
+  mostCommon = 100,
 ): Steps<ColumnStatistics> {
   const plain = plainContext(session.types)
   const text = (v: Value): string => type.format(v, plain)
@@ -174,22 +180,23 @@ export function* columnStatistics(
   const { counts } = groups
   const d = groups.size + n - narrow
   let once = n - narrow
+  const hasFew = d <= 2 * mostCommon
   const frequent: number[] = []
   yield* inSlices(session, groups.size, (group) => {
     if (counts[group] === 1) once++
-    else if (counts[group] > (n / d) * 1.25) frequent.push(group)
+    else if (hasFew || counts[group] > (n / d) * 1.25) frequent.push(group)
   })
   // Haas and Stokes' Duj1 estimator, as PostgreSQL's; a column without repetition counts as unique.
   const estimate = once === n ? total * (1 - nullFraction) : (n * d) / (n - once + (once * n) / Math.max(1, total))
   const distinct = estimate > 0.1 * total ? -Math.min(1, estimate / Math.max(1, total)) : Math.round(estimate)
-  const common = frequent.sort((a, b) => counts[b] - counts[a]).slice(0, mostCommon)
+  const common = frequent.sort((a, b) => counts[b] - counts[a]).slice(0, hasFew ? d : mostCommon)
   if (session.sliceSpent) yield YIELD
   return {
     nullFraction,
     averageWidth: Math.round(widths / Math.min(100, n)),
     distinct,
     commonValues: common.map((group) => text(groups.value(group))),
-    commonFrequencies: common.map((group) => counts[group] / sampled),
+    commonFrequencies: common.map((group) => rounded(counts[group] / sampled)),
     histogram: isOrdered ? bucketBounds(groups, common).map(text) : [],
     correlation: 0,
   }

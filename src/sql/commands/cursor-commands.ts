@@ -41,6 +41,7 @@ function* declare(session: RoutineContext & Identity, node: any, text: string, b
         `DECLARE ${held ? 'CURSOR WITH HOLD' : 'SCROLL CURSOR'} ... FOR UPDATE is not supported`,
         { detail: `${held ? 'Holdable' : 'Scrollable'} cursors must be READ ONLY.` },
       )
+    context.parameters.values = bound?.values ?? []
     return makePlan(context, withKeys(session.catalog, query), session.tables, session.tableRows)
   }
   const cursor = yield* openCursor(session, make, bound?.values ?? [], { scroll, held, text })

@@ -104,7 +104,7 @@ export function* explainCommand(session: DdlContext, node: any, text: string, gi
     started = session.clock.monotonicMicros()
     const context = session.bindContext(statement?.text ?? text, parameters)
     const bound = bindQueryNode(context, query)
-    if ((statement ?? given) !== undefined) parameters.values = values
+    if ((statement ?? given) !== undefined || variables === undefined) parameters.values = values
     return makePlan(context, bound, session.tables, session.tableRows, true)
   }
   const plan = options.analyze ? yield* lockedPlan(session, make, values) : make()

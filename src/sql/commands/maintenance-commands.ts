@@ -6,6 +6,7 @@ import { diskFull } from '../../storage/index.ts'
 import { accessExclusive, shareUpdateExclusive } from '../../transaction/index.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
+import { tablesNamed } from '../catalog/inheritance.ts'
 import { withParts } from '../catalog/partitions.ts'
 import { supports } from '../catalog/table-traits.ts'
 import { contextOf, refuseInBlock } from '../ddl/context.ts'
@@ -36,7 +37,7 @@ const lookMs = 100
 const rewriteWaitMs = 2_000
 
 export function hasStatistics(r: RelationDescriptor): boolean {
-  return 'rm'.includes(r.relkind) && r.oid >= 16384 && supports(r, 'statistics')
+  return 'rm'.includes(r.relkind) && r.partitioning === undefined && r.oid >= 16384 && supports(r, 'statistics')
 }
 
 function* vacuum(session: WorkerContext, node: any): Command {
@@ -51,7 +52,11 @@ function* vacuum(session: WorkerContext, node: any): Command {
   const relations = named.length > 0 ? named : [...session.catalog.relations()].filter(hasStatistics).filter(isOurs)
   const owned = relations
     .filter((r) => mayMaintain(session, r, verb))
-    .flatMap((r) => (r.partitioning === undefined || named.length === 0 ? [r] : withParts(session.catalog, r.oid)))
+    .flatMap((r) => {
+      if (named.length === 0) return [r]
+      // A parent's statistics are merged from those of its children.
+      return r.partitioning === undefined ? tablesNamed(session.names, r, !analyze) : withParts(session.catalog, r.oid)
+    })
   // As in PostgreSQL, each table gets its own transaction, so the command never waits while it holds another table's lock.
   const commitsEach = !session.block.outlastsCommand && session.transaction().statement === 1
   for (const [i, table] of owned.entries()) {

@@ -5,6 +5,7 @@ import type { TableAccess } from '../execute/tables.ts'
 import type { Value } from '../types/type.ts'
 import { valueBytes } from '../types/value-bytes.ts'
 import { WideValue } from './column-statistics.ts'
+import type { RowValue } from './index-expressions.ts'
 
 export const sampleRows = 30_000
 /** Limit: a wider value counts as unique, as in PostgreSQL. */
@@ -70,6 +71,12 @@ export class RowSample {
     const offset = this.#offsets[place]
     const { bytes, view } = this.#slabs[Math.floor(offset / slabBytes)]
     return sampled(this.#access.read(this.columns[column], bytes, view, offset % slabBytes))
+  }
+
+  /** The result is wide if a column is. */
+  computed(place: number, { columns, of }: RowValue): Value {
+    const values = columns.map((column) => this.value(place, this.columns.indexOf(column)))
+    return values.find((value) => value instanceof WideValue) ?? sampled(of(values))
   }
 
   #reserve(place: number): void {

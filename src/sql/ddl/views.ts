@@ -302,6 +302,7 @@ function* runQuery(
   { text, parameters, values }: Omit<Source, 'node'>,
   openSink: () => RowSink,
 ): Generator<Step, number, void> {
+  parameters.values = values
   const plan = makePlan(session.bindContext(text, parameters), query, session.tables, session.tableRows)
   const planned = session.catalog
   const tx = session.transaction()

@@ -118,6 +118,8 @@ export interface ExecutionSession extends SystemSession, Participating {
   notice(message: string, severity?: string): void
   /** Counts writes, notices, commands and volatile calls. Work that has caused one does not move to another thread. */
   effectCount: number
+  /** The counted work of all its executions so far (work.ts). */
+  work: number
   /**
    * Call when a query starts or first yields, if it has returned no row. Returns undefined if it has to stay on this thread.
    * @param isStatement it is a whole statement, which may start again at a newer snapshot

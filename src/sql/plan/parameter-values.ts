@@ -3,7 +3,7 @@
  * from them as assumptions. The plan then serves every execution whose values satisfy those (plan-cache.ts).
  *
  *   required    `state = $1` implies a partial index's predicate; `LIKE $1` has a prefix; `$1 IS NULL OR …` is decided
- *   preferred   `id < $1` keeps about as many rows; LIMIT $1 and a list are about as long
+ *   preferred   `id < $1` keeps about as many rows; so does `tenant = current_setting(…)`; LIMIT $1 and a list are about as long
  */
 import { knobs, unlessDbError } from '../../base/index.ts'
 import { deriveAll } from '../bind/collation.ts'
@@ -13,6 +13,7 @@ import { hasPart, isObjectName, withStoredConstants } from '../catalog/stored-co
 import type { Execution } from '../execute/execution.ts'
 import type { Expr } from '../query.ts'
 import { plainContext, type Value } from '../types/type.ts'
+import { codeOf, foresee } from './cost/foreseen-values.ts'
 import { compile, typeOf } from './expressions/compile.ts'
 import { constantOf, isFixed } from './expressions/constant-folding.ts'
 import type { PlanScope } from './scope.ts'
@@ -27,7 +28,7 @@ export interface Assumption {
 }
 
 /** Returns the code of an expression over parameters. An error is left for the execution to raise. */
-export function overValues(scope: PlanScope, expr: Expr): OfValues<Value> {
+function overValues(scope: PlanScope, expr: Expr): OfValues<Value> {
   const value = compile(scope, expr).eval
   const { types } = scope.builder.context
   return (p) => {
@@ -84,13 +85,14 @@ export function expectRows(scope: PlanScope, key: string, make: () => OfValues<n
   })
 }
 
-/** Returns the count that a fixed expression with parameters gives, such as a limit or the length of an array. */
+/** Returns the count that a parameter or a setting gives, such as a limit or the length of an array. */
 export function expectCount(scope: PlanScope, expr: Expr, countOf: (value: Value) => number): number | undefined {
-  if (!contains(expr, 'param') || !isFixed(scope, expr)) return undefined
+  const foreseen = foresee(scope, expr)
+  if (!foreseen?.varies) return undefined
   return expectRows(scope, `count ${exprKey(expr)}`, () => {
-    const value = overValues(scope, expr)
+    const value = codeOf(scope, foreseen)
     return (values) => {
-      const known = value(values) ?? undefined
+      const known = value(values)
       return known === undefined ? undefined : countOf(known)
     }
   })

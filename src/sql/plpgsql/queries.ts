@@ -23,6 +23,7 @@ import { quoteIdentifier } from '../functions/string/quote.ts'
 import { withEscapes } from '../parse/backslashes.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
+import { continueHistory } from '../plan/cost/observed-rows.ts'
 import { type Compiled, compile } from '../plan/expressions/compile.ts'
 import { isOneExpression } from '../plan/expressions/routine.ts'
 import { containsSublink } from '../plan/joins/rel.ts'
@@ -369,6 +370,7 @@ export class Queries {
     }
     if (forCursor) query = withKeys(session.catalog, query)
     context.parameters.values = values
+    continueHistory(query, place.plans)
     const { borrower } = this.#places
     const plan = makePlan(context, query, (borrower?.source ?? session).tables, (borrower ?? session).tableRows)
     plan.builder.borrower = borrower

@@ -12,7 +12,7 @@ function freshMicros(entries: number): number {
   return entries * knobs.minRowWriteMicros
 }
 
-/** Returns a function that asks a table's method for its approximate row count. */
+/** Returns a function that asks a table's method for its approximate row count, with the transaction's own rows. */
 export function rowEstimator(session: CallContext): RowEstimator {
   const sizes = new Map<number, { readonly entries: number; readonly at: number }>()
   /** Uses the engine's metadata, or ANALYZE's count if this node lacks a replica. */
@@ -31,12 +31,16 @@ export function rowEstimator(session: CallContext): RowEstimator {
     sizes.set(relation.storage, { entries, at: now })
     return entries
   }
+  const withOwnRows = (relation: RelationDescriptor, mayLag: boolean): number | undefined => {
+    const [stored, own] = [storedRows(relation, mayLag), session.block.tx?.overlay.growth(relation.storage) ?? 0]
+    return stored === undefined && own <= 0 ? undefined : Math.max(0, (stored ?? 0) + own)
+  }
   return (oid, mayLag = false) => {
     const { catalog, participants } = session
     const relation = catalog.relation(oid)
     if (relation === undefined || relation.storage === 0) return undefined
     return tablePlanners
       .of(relation)
-      .estimateRows({ catalog, participants, storedRows: (stored) => storedRows(stored, mayLag) }, relation)
+      .estimateRows({ catalog, participants, storedRows: (stored) => withOwnRows(stored, mayLag) }, relation)
   }
 }

@@ -166,6 +166,7 @@ export class Session implements SqlSession, CommandContext {
   readonly #reports: StateReports = new StateReports(this)
   isSeeded = false
   effectCount = 0
+  work = 0
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
     this.database = database

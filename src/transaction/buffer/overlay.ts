@@ -100,6 +100,8 @@ class StorageWrites {
   /** By key id; -1 once all versions of the key are rolled back. */
   readonly newest: IntColumn
   versions = 0
+  /** Of those versions. */
+  deletions = 0
   /** False while all of them are deletions. */
   hasValues = false
   /** The bytes of index changes that statement `changedIn` has made since the storage was last read. */
@@ -215,6 +217,14 @@ export class Overlay {
     return this.#storages.get(storage)?.versions ?? 0
   }
 
+  /** Estimates the keys that it adds to a storage, less those that it deletes. An updated key counts as added. */
+  growth(storage: number): number {
+    const writes = this.#storages.get(storage)
+    if (writes === undefined) return 0
+    const { keys, versions, deletions, staged } = writes
+    return Math.min(keys.size, versions - deletions) - deletions + (staged?.count ?? 0)
+  }
+
   /** Storage ids with writes. */
   storages(): Iterable<number> {
     return this.#storages.keys()
@@ -320,6 +330,7 @@ export class Overlay {
     records.set(version + keyLengthField, keyLength)
     writes.newest.set(id, version)
     writes.versions++
+    if (value === undefined) writes.deletions++
     writes.hasValues ||= value !== undefined
     this.#at += length
     this.bytes += length
@@ -454,6 +465,7 @@ export class Overlay {
       this.#next -= fields
       const writes = this.#places[records.get(this.#next + storageField)]
       writes.newest.set(records.get(this.#next + keyField), records.get(this.#next + olderField))
+      if (records.get(this.#next + valueLengthField) < 0) writes.deletions--
       if (writes.versions > 0) writes.versions--
       else this.#discarded--
     }

@@ -69,6 +69,10 @@ export class StagedWrites {
     return this.#batches.length
   }
 
+  get count(): number {
+    return this.#batches.reduce((sum, { sorter }) => sum + sorter.count, 0)
+  }
+
   get bytes(): number {
     return this.#batches.reduce((sum, { sorter }) => sum + sorter.bytes, 0)
   }

@@ -124,7 +124,12 @@ function tellOthers(
   const statistics = catalog.statistics(oid)
   if (statistics !== undefined) {
     const known = Object.entries(statistics.columns).map(([number, c]) => [to(Number(number)), c])
-    session.change('statistics', oid, { ...statistics, columns: Object.fromEntries(known), joint: undefined })
+    session.change('statistics', oid, {
+      ...statistics,
+      columns: Object.fromEntries(known),
+      joint: undefined,
+      expressions: undefined,
+    })
   }
 }
 

@@ -245,7 +245,12 @@ export function forgetStatisticsOf(session: DdlContext, table: RelationDescripto
   const gone = new Set(table.statisticsObjects?.filter((s) => s.columns.includes(column)).map((s) => s.oid))
   if (known === undefined) return
   const { [column]: _own, ...columns } = known.columns
-  session.change('statistics', table.oid, { ...known, columns, joint: known.joint?.filter((j) => !gone.has(j.oid)) })
+  session.change('statistics', table.oid, {
+    ...known,
+    columns,
+    expressions: undefined,
+    joint: known.joint?.filter((j) => !gone.has(j.oid)),
+  })
 }
 
 /** CREATE TABLE (LIKE … INCLUDING STATISTICS). */

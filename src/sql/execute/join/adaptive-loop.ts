@@ -1,4 +1,4 @@
-/** A nested loop that hands the rest of its left rows to a hash join once there are far more than the planner expected. */
+/** A nested loop that hands the rest of its left rows to a hash join once there are far more than the planner expected, or its lookups cost far more. */
 import { END, ROW, type Step } from '../../../base/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
@@ -39,6 +39,8 @@ class Remainder extends Operator {
 export interface HashFallback {
   /** The number of left rows after which to switch. */
   readonly threshold: number
+  /** The work of the lookups (../work.ts) after which to switch. */
+  readonly work: number
   /** Returns all right rows, in the registers of the loop's right side. */
   readonly right: Operator
   join(left: Operator, right: Operator): Operator
@@ -49,7 +51,8 @@ export class AdaptiveLoop extends NestedLoop {
   readonly #hash: Operator
   readonly #fallback: HashFallback
   #hashing = false
-  #hasSwitched = false
+  /** The left rows before the last switch. */
+  #switchedAfter: number | undefined
 
   constructor(type: LoopType, left: Operator, right: Operator, uses: ReadonlySet<number>, fallback: HashFallback) {
     super(type, left, right, undefined, uses)
@@ -57,9 +60,10 @@ export class AdaptiveLoop extends NestedLoop {
     this.#remainder = new Remainder(left)
     this.#hash = fallback.join(this.#remainder, fallback.right)
     this.leftLimit = fallback.threshold
+    this.workLimit = fallback.work
   }
   override inputs(): readonly Operator[] {
-    return this.#hasSwitched ? [this.left, this.right, this.#fallback.right] : [this.left, this.right]
+    return this.#switchedAfter === undefined ? [this.left, this.right] : this.possibleInputs()
   }
   override possibleInputs(): readonly Operator[] {
     return [this.left, this.right, this.#fallback.right]
@@ -79,7 +83,8 @@ export class AdaptiveLoop extends NestedLoop {
       if (this.left instanceof Lookahead) this.left.stop()
       this.#remainder.rows = 0
       this.#hash.open(x)
-      this.#hashing = this.#hasSwitched = true
+      this.#hashing = true
+      this.#switchedAfter = this.leftRows
     }
     const step = this.#hash.next(x)
     if (step === END && this.#remainder.ended)
@@ -93,7 +98,7 @@ export class AdaptiveLoop extends NestedLoop {
   }
   override describe(): NodeDescription {
     const loop = super.describe()
-    if (!this.#hasSwitched) return loop
-    return { ...loop, details: [['Switched to Hash Join', `after ${this.#fallback.threshold} rows`]] }
+    if (this.#switchedAfter === undefined) return loop
+    return { ...loop, details: [['Switched to Hash Join', `after ${this.#switchedAfter} rows`]] }
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The hash join: the right side goes into a hash table, and batches of the left side probe it. A joined batch holds only the
- * positions of its rows on both sides.
+ * positions of its rows on both sides. If the side that is read first is empty, the other may not be read at all.
  *
  * Not here: a table that outgrows its memory (join-batches.ts).
  */
@@ -16,9 +16,10 @@ import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
 import { BatchReader, RowCursor } from '../vector/rows.ts'
 import { isPlain } from '../vector/term.ts'
 import { constantVector } from '../vector/vector.ts'
+import { workOf } from '../work.ts'
 import { HashedRows } from './hashed-rows.ts'
 import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
-import { JoinBatches } from './join-batches.ts'
+import { JoinBatches, type JoinSide } from './join-batches.ts'
 
 export interface HashJoinOptions {
   readonly keys: readonly JoinKey[]
@@ -27,6 +28,8 @@ export interface HashJoinOptions {
   readonly typeOfRegister: (register: number) => Type | undefined
   /** Whether the statement has calls or locks whose order a user can see. */
   readonly hasEffects: () => boolean
+  /** Both sides must be read also if no row can match: a live query records them, or other nodes send them. */
+  readonly readsBoth?: boolean
   /** Makes a right join return only the right rows that have a match, or only those without, once the left side has ended. */
   readonly existence?: 'semi' | 'anti' | undefined
   /** How often the rows have been divided already. */
@@ -46,6 +49,8 @@ export class HashJoin extends Join {
   /** Left rows keep their order only as long as nothing goes to disk. */
   spills: boolean
   expectedRight = Number.POSITIVE_INFINITY
+  /** Whether the left side's first batch is cheaper than the table, and is read before it. */
+  peeks = false
   readonly #options: HashJoinOptions
   readonly #arena = new Arena()
   /** The registers that are read above. */
@@ -53,7 +58,9 @@ export class HashJoin extends Join {
   #left!: Side
   #right!: Side
   #output: RowCursor | undefined
-  #phase: 'closed' | 'build' | 'probe' | 'unmatched' | 'spilled' = 'closed'
+  #phase: 'closed' | 'peek' | 'build' | 'empty' | 'probe' | 'unmatched' | 'spilled' = 'closed'
+  /** The left side is open, and its first batch waits for the table. */
+  #hasPeeked = false
   #table: HashedRows | undefined
   #partitions: JoinBatches | undefined
   #limit = 0
@@ -99,9 +106,29 @@ export class HashJoin extends Join {
   }
   open(x: Execution): void {
     this.#release(x)
+    this.leftRows = 0
+    this.#hasPeeked = false
+    if (!this.peeks || this.#keepsRight || this.#options.readsBoth) return this.#startBuild(x)
+    this.#phase = 'peek'
+    this.#left.reader.open(x)
+  }
+  /** Returns END when the phase is over. */
+  #peek(x: Execution): Step {
+    const { reader } = this.#left
+    const step = reader.nextBatch(x)
+    if (step === ROW) {
+      this.#hasPeeked = true
+      this.#startBuild(x)
+    } else if (step === END) {
+      this.observeLeft?.(x, this.left, 0)
+      this.#phase = 'empty'
+      reader.close(x)
+    } else return step
+    return END
+  }
+  #startBuild(x: Execution): void {
     this.#table = new HashedRows(this.rightKept, this.keys.length)
     this.#phase = 'build'
-    this.leftRows = 0
     // Without keys all rows are equal: nothing would divide them.
     this.#limit = this.spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
     this.#right.reader.open(x)
@@ -126,8 +153,9 @@ export class HashJoin extends Join {
       this.#arena.advance()
       const phase = this.#phase
       if (phase === 'spilled') return this.#partitions!.nextBatch(x, this)
+      if (phase === 'empty') return END
       if (phase === 'unmatched') return this.#unmatched(x)
-      const step = phase === 'build' ? this.#build(x) : this.#probe(x)
+      const step = phase === 'peek' ? this.#peek(x) : phase === 'build' ? this.#build(x) : this.#probe(x)
       if (step !== END) return step
     }
   }
@@ -142,6 +170,7 @@ export class HashJoin extends Join {
       if (step !== ROW) return step
       const vectors = evaluateAll(x, reader.batch!, keys)
       table.add(reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count), vectors, types)
+      x.session.work += 4 * workOf.vectorRow * reader.batch!.count
       this.#count(x)
       if (this.#bytes <= this.#limit) continue
       // A lower bound, which is reason enough to plan again if the estimate was far below it.
@@ -156,8 +185,9 @@ export class HashJoin extends Join {
     if (this.#keepsRight) this.#marks = new Uint8Array(table.rows.count)
     this.#count(x)
     reader.close(x)
-    this.#phase = 'probe'
-    this.#left.reader.open(x)
+    const { readsBoth, hasEffects } = this.#options
+    this.#phase = this.#nullRow > 0 || this.#keepsLeft || readsBoth || hasEffects() ? 'probe' : 'empty'
+    if (this.#phase === 'probe' && !this.#hasPeeked) this.#left.reader.open(x)
     return END
   }
   #count(x: Execution): void {
@@ -171,7 +201,11 @@ export class HashJoin extends Join {
     const { type, leftKept, rightKept } = this
     const { typeOfRegister, level = 0 } = this.#options
     const partitions = JoinBatches.begin(x, level, {
-      left: { input: this.#left.reader, registers: leftKept, keepAll: this.#keepsLeft },
+      left: {
+        input: this.#hasPeeked ? this.#afterPeek() : this.#left.reader,
+        registers: leftKept,
+        keepAll: this.#keepsLeft,
+      },
       right: { input: this.#right.reader, registers: rightKept, keepAll: this.#keepsRight },
       typeOfRegister,
       keyOf: (side) => keyValue(x, (side === 'left' ? this.#left : this.#right).keys),
@@ -199,6 +233,24 @@ export class HashJoin extends Join {
     return true
   }
 
+  /** The left side's rows, from the batch that has been read already. */
+  #afterPeek(): JoinSide['input'] {
+    const { reader } = this.#left
+    const first = new RowCursor(this.leftKept)
+    first.start(reader.batch)
+    return {
+      open: () => {
+        this.#hasPeeked = false
+      },
+      next: (x) => {
+        if (first.at === first.count) return reader.next(x)
+        first.load(x, batchCapacity)
+        return ROW
+      },
+      close: (x) => reader.close(x),
+    }
+  }
+
   /** Returns END if it has no rows yet. */
   #probe(x: Execution): Step {
     if (this.#probed === undefined || this.#at === this.#probed.count) {
@@ -214,6 +266,7 @@ export class HashJoin extends Join {
     const isTested = condition !== undefined && tests === undefined
     const count = isTested ? this.#testPairs(x, rows, matches) : this.#pair(x, rows, matches)
     if (count === 0) return END
+    x.session.work += count * (isTested ? workOf.row : workOf.vectorRow)
     if (this.#marks !== undefined) for (let i = 0; i < count; i++) this.#marks[matches[i]] = 1
     if (existence !== undefined) return END
     const left = new Selection(this.#probed!, rows, count, arena)
@@ -232,7 +285,8 @@ export class HashJoin extends Join {
     const { reader, keys, types } = this.#left
     this.#probed = this.#loader = undefined
     this.#at = 0
-    const step = reader.nextBatch(x)
+    const step = this.#hasPeeked ? ROW : reader.nextBatch(x)
+    this.#hasPeeked = false
     if (step === END) {
       this.observeLeft?.(x, this.left, this.leftRows)
       this.#phase = 'unmatched'
@@ -242,6 +296,7 @@ export class HashJoin extends Join {
     const batch = (this.#probed = reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count))
     this.#matches = this.#table!.find(batch, vectors, types, batch.count)
     this.leftRows += batch.count
+    x.session.work += batch.count * workOf.vectorRow
     return ROW
   }
 
@@ -360,7 +415,9 @@ export class HashJoin extends Join {
     const phase = this.#phase
     this.#phase = 'closed'
     if (phase === 'spilled') this.#partitions!.close(x)
-    else if (phase !== 'closed') (phase === 'build' ? this.#right : this.#left).reader.close(x)
+    else if (phase !== 'closed' && phase !== 'empty') (phase === 'build' ? this.#right : this.#left).reader.close(x)
+    if (this.#hasPeeked) this.#left.reader.close(x)
+    this.#hasPeeked = false
     this.#partitions = undefined
     this.#release(x)
   }

@@ -10,6 +10,7 @@ import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
 import { type Condition, Materialize, union } from '../operators/basic.ts'
 import type { Expression } from '../vector/term.ts'
+import { workOf } from '../work.ts'
 
 const none: ReadonlySet<number> = new Set()
 
@@ -153,8 +154,11 @@ export class NestedLoop extends Join {
   #matched = false
   #held = false
   readonly #keepsRight: boolean
-  /** After so many left rows, `beyondLimit` may take over. */
+  /** The right side's work since `open`. */
+  #rightWork = 0
+  /** After so many left rows, or so much of that work, `beyondLimit` may take over. */
   protected leftLimit = Number.POSITIVE_INFINITY
+  protected workLimit = Number.POSITIVE_INFINITY
 
   /** @param rightUses registers that the right side reads, those of the left one among them. */
   constructor(
@@ -179,26 +183,31 @@ export class NestedLoop extends Join {
   open(x: Execution): void {
     this.#inRight = false
     this.#held = false
-    this.leftRows = 0
+    this.leftRows = this.#rightWork = 0
     if (x.tx.isRemote()) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
     this.left.open(x)
   }
   next(x: Execution): Step {
     const { type, condition } = this
+    const { session } = x
     for (;;) {
       if (!this.#inRight) {
-        const taken = this.leftRows >= this.leftLimit ? this.beyondLimit(x) : undefined
+        const isBeyond = this.leftRows >= this.leftLimit || this.#rightWork > this.workLimit
+        const taken = isBeyond ? this.beyondLimit(x) : undefined
         if (taken !== undefined) return taken
         const step = this.left.next(x)
         if (step === END) this.observeLeft?.(x, this.leftSource, this.leftRows)
         if (step !== ROW) return step
         this.leftRows++
+        session.work += workOf.lookup
         this.right.open(x)
         this.#inRight = true
         this.#matched = false
       }
       if (!this.#held) {
+        const before = (session.work += workOf.row)
         const step = this.right.next(x)
+        this.#rightWork += session.work - before
         if (step === END) {
           this.#endRight(x)
           if (this.#matched || (type !== 'left' && type !== 'anti')) continue

@@ -9,6 +9,7 @@ import type { Batch } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import { entryPosition, StoredBatch, type StoredRows } from '../vector/stored-batch.ts'
+import { workOf } from '../work.ts'
 import type { RowDecoder } from './decoder.ts'
 import { TableScan } from './scan.ts'
 
@@ -187,6 +188,7 @@ export abstract class BatchedScan extends TableScan {
       // Without a filter, tuples are decoded faster row by row.
       if (batch !== undefined && this.count >= knobs.minVectorEntries)
         this.selects ||= !batch.isEmpty || (!this.hasRowColumns && this.entries.slabs.some(hasColumns))
+      x.session.work += this.count * (batch === undefined ? workOf.row : workOf.vectorRow)
       this.#rest = this.count
       this.count = 0
     } else if (x.spent) return YIELD

@@ -15,6 +15,7 @@ import { type Eval, type Execution, type NodeDescription, Operator } from '../ex
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
 import type { TableAccess } from '../tables.ts'
 import { xmaxColumn, xminColumn, xminOf } from '../version-columns.ts'
+import { workOf } from '../work.ts'
 import { AssemblingCursor } from './assembling-cursor.ts'
 import { RowDecoder } from './decoder.ts'
 import type { ScanFilter } from './scan-filter.ts'
@@ -153,6 +154,7 @@ export abstract class TableScan extends Operator {
       const step = this.#get(x, key, lockMode)
       if (step === WAIT) x.blocker = tx.blocker
       if (step !== ROW) return step
+      x.session.work += workOf.lookup
       if (this.needsLargeValues && tx.found.slab.columns === undefined && foundHasLargeValues(tx.found))
         this.#assembling = this.#largeValueReader(x).assembleFound(key)
     }

@@ -2,32 +2,49 @@
  * Selectivity from a column's statistics, read as a weighted sample: the most common values with their frequencies, and the
  * histogram's bounds for the other rows.
  */
-import { partitionPoint, unlessDbError } from '../../../base/index.ts'
+import { getOrInsert, partitionPoint, unlessDbError } from '../../../base/index.ts'
 import type { ColumnStatistics } from '../../catalog/descriptors.ts'
 import { sampledValue } from '../../catalog/sampled-value.ts'
 import type { Type, TypeContext, Value } from '../../types/type.ts'
 
 export class ColumnSample {
   readonly #type: Type
-  readonly #context: TypeContext
+  /** Of the estimate that is being made. A sample outlives sessions. */
+  context!: TypeContext
   readonly #statistics: ColumnStatistics
-  readonly #common: Value[]
-  readonly #bounds: Value[]
   /** The fraction of rows that are neither NULL nor a common value. */
   readonly #rest: number
+  #parsedCommon: Value[] | undefined
+  #parsedBounds: Value[] | undefined
+  #byKey: ReadonlyMap<unknown, number> | undefined
 
-  constructor(statistics: ColumnStatistics, type: Type, context: TypeContext) {
+  constructor(statistics: ColumnStatistics, type: Type) {
     this.#type = type
-    this.#context = context
     this.#statistics = statistics
-    this.#common = statistics.commonValues.map((text) => sampledValue(type, text, context))
-    this.#bounds = statistics.histogram.map((text) => sampledValue(type, text, context)).filter((v) => v !== null)
-    const common = statistics.commonFrequencies.reduce((a, b) => a + b, 0)
-    this.#rest = Math.max(0, 1 - statistics.nullFraction - common)
+    this.#rest = restOf(statistics)
   }
 
-  get type(): Type {
-    return this.#type
+  get #common(): Value[] {
+    this.#parsedCommon ??= this.#parse(this.#statistics.commonValues)
+    return this.#parsedCommon
+  }
+
+  get #bounds(): Value[] {
+    this.#parsedBounds ??= this.#parse(this.#statistics.histogram).filter((v) => v !== null)
+    return this.#parsedBounds
+  }
+
+  #parse(texts: readonly string[]): Value[] {
+    return texts.map((text) => sampledValue(this.#type, text, this.context))
+  }
+
+  /** Returns undefined for a value that is not listed. */
+  frequency(value: Value): number | undefined {
+    const type = this.#type
+    const { commonFrequencies } = this.#statistics
+    if (!type.hashable || commonFrequencies.length === 0) return undefined
+    this.#byKey ??= new Map(this.#common.flatMap((v, i) => (v === null ? [] : [[type.key(v), commonFrequencies[i]]])))
+    return this.#byKey.get(type.key(value))
   }
 
   /** The fraction of rows for which `test` is true. `guess` stands for rows that the statistics do not describe. */
@@ -70,23 +87,47 @@ export class ColumnSample {
   #scalar(value: Value): number {
     if (typeof value === 'number' || typeof value === 'bigint') return Number(value)
     if (value === undefined || this.#type.name !== 'numeric') return Number.NaN
-    return Number(this.#type.format(value, this.#context))
+    return Number(this.#type.format(value, this.context))
   }
 }
 
-const samples = new WeakMap<ColumnStatistics, ColumnSample>()
+/** The fraction of rows that are neither NULL nor a common value. */
+export function restOf({ nullFraction, commonFrequencies }: ColumnStatistics): number {
+  return Math.max(0, 1 - nullFraction - commonFrequencies.reduce((a, b) => a + b, 0))
+}
+
+const samples = new WeakMap<ColumnStatistics, WeakMap<Type, ColumnSample>>()
 
 /** Returns `use`'s estimate, or undefined if a sampled value makes it raise an error. */
 export function withSample(
   statistics: ColumnStatistics,
   type: Type,
   context: TypeContext,
-  use: (sample: ColumnSample) => number,
+  use: (sample: ColumnSample) => number | undefined,
 ): number | undefined {
-  let sample = samples.get(statistics)
-  if (sample?.type !== type) {
-    sample = new ColumnSample(statistics, type, context)
-    samples.set(statistics, sample)
-  }
+  const byType = getOrInsert(samples, statistics, () => new WeakMap())
+  const sample = getOrInsert(byType, type, () => new ColumnSample(statistics, type))
+  sample.context = context
   return unlessDbError(() => use(sample))
+}
+
+/** A column in an equijoin, with its number of distinct values. */
+type JoinSide = readonly [statistics: ColumnStatistics, distinct: number]
+
+const places = new WeakMap<ColumnStatistics, ReadonlyMap<string, number>>()
+
+/** The fraction of all pairs of rows that have equal values. Common values are matched, and the others spread evenly, as in PostgreSQL. */
+export function joinFraction([a, distinctA]: JoinSide, [b, distinctB]: JoinSide): number {
+  const inB = getOrInsert(places, b, () => new Map(b.commonValues.map((text, i) => [text, i])))
+  let [both, matches, matchedA, matchedB] = [0, 0, 0, 0]
+  for (let i = 0; i < a.commonValues.length && inB.size > 0; i++) {
+    const j = inB.get(a.commonValues[i])
+    if (j === undefined) continue
+    matches++
+    matchedA += a.commonFrequencies[i]
+    matchedB += b.commonFrequencies[j]
+    both += a.commonFrequencies[i] * b.commonFrequencies[j]
+  }
+  const [leftA, leftB] = [1 - a.nullFraction - matchedA, 1 - b.nullFraction - matchedB]
+  return both + (Math.max(0, leftA) * Math.max(0, leftB)) / Math.max(1, distinctA - matches, distinctB - matches)
 }

@@ -3,27 +3,34 @@
  * some and from customary guesses (PostgreSQL's) where there are none.
  */
 
-import { knobs } from '../../../base/index.ts'
+import { getOrInsert, knobs } from '../../../base/index.ts'
 import { contains } from '../../bind/function-call.ts'
-import { everyChild, exprKey, mapVars } from '../../bind/scope.ts'
-import type { ColumnStatistics } from '../../catalog/descriptors.ts'
+import { everyChild, exprKey, mapVars, rowCtid, someChild } from '../../bind/scope.ts'
+import { isBarrier } from '../../bind/view-target.ts'
+import type { ColumnStatistics, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { indexTraits } from '../../catalog/index-traits.ts'
-import { sampledValue } from '../../catalog/sampled-value.ts'
+import { liveColumn, tablesNamed } from '../../catalog/inheritance.ts'
+import { isSecured } from '../../catalog/privileges.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
+import { TreeStatistics } from '../../catalog/tree-statistics.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import { spatialPredicateOf } from '../../functions/spatial/predicates.ts'
-import type { Expr, Func, Var } from '../../query.ts'
+import type { AnyAll, Entry, Expr, Func, Var } from '../../query.ts'
+import type { SqlArray } from '../../types/container/array.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
-import { callable, compile, constantValue, typeOf } from '../expressions/compile.ts'
+import { callable, compile, typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
-import { type Condition, condition } from '../joins/rel.ts'
-import { expectCount, expectRows, type OfValues, overValues } from '../parameter-values.ts'
+import { type Condition, condition, type Rel, relsOf } from '../joins/rel.ts'
+import { expectCount } from '../parameter-values.ts'
+import { matchesKey } from '../paths/key-bounds.ts'
 import { isInteger } from '../paths/key-values.ts'
 import { startsWithFunction } from '../paths/like-prefix.ts'
-import type { PlanScope } from '../scope.ts'
-import { withSample } from './column-sample.ts'
+import type { PlanBuilder, PlanScope } from '../scope.ts'
+import { joinFraction, restOf, withSample } from './column-sample.ts'
+import { membershipFraction, searchFraction } from './element-estimate.ts'
+import { codeOf, type Foreseen, foresee, fractionByValues } from './foreseen-values.ts'
 import { querySize } from './query-size.ts'
 import { conjunctionSelectivity } from './related-conditions.ts'
 
@@ -48,11 +55,67 @@ export function relationRows(scope: PlanScope, oid: number): number {
   return Math.max(young ? youngRows : 1, known)
 }
 
+/** What a table's name stands for in a query: its rows, and those of its table partitions or children. */
+interface NamedRows {
+  readonly rows: number
+  /** The row count that the statistics describe. */
+  readonly analyzed: number
+  column(number: number): ColumnStatistics | undefined
+}
+
+function ownRows(scope: PlanScope, oid: number): NamedRows {
+  const statistics = scope.builder.context.names.catalog.statistics(oid)
+  return { rows: relationRows(scope, oid), analyzed: statistics?.rows ?? 0, column: (n) => statistics?.columns[n] }
+}
+
+const trees = new WeakMap<PlanBuilder, Map<number, NamedRows>>()
+
+export function namedRows(scope: PlanScope, { relation, only }: Entry & { kind: 'relation' }): NamedRows {
+  const { names, types } = scope.builder.context
+  const table = names.catalog.relation(relation)
+  if (only || (table?.partitioning === undefined && table?.heirs === undefined)) return ownRows(scope, relation)
+  return getOrInsert(
+    getOrInsert(trees, scope.builder, () => new Map()),
+    relation,
+    () => {
+      const tree = TreeStatistics.of(names, table)
+      // Members that the query does not read are not measured.
+      const sizeOf = ({ oid }: RelationDescriptor): number =>
+        scope.builder.rows(oid, true) ?? names.catalog.statistics(oid)?.rows ?? 1000
+      const rows = tablesNamed(names, table, false).reduce((sum, member) => sum + sizeOf(member), 0)
+      return {
+        rows: Math.max(youngRows, rows),
+        analyzed: tree?.rows ?? 0,
+        column: (n: number) => tree?.column(n, types),
+      }
+    },
+  )
+}
+
+/** The member of a table whose paths are being costed. `isUsed` is set while its own statistics stand for the table's. */
+let member: { readonly rel: Rel; readonly table: RelationDescriptor; isUsed: boolean } | undefined
+
+/** Runs `cost`, in which comparisons with constants are estimated for one of the tables that `rel` reads. */
+export function forMember<T>(rel: Rel, table: RelationDescriptor, cost: () => T): T {
+  if (table.partitionOf === undefined && table.parents === undefined && table.heirs === undefined) return cost()
+  const outer = member
+  const isAnalyzed = (rel.scope.builder.context.names.catalog.statistics(table.oid)?.rows ?? 0) > 0
+  member = isAnalyzed ? { rel, table, isUsed: false } : undefined
+  try {
+    return cost()
+  } finally {
+    member = outer
+  }
+}
+
 export interface ColumnRef {
   readonly relation: number
   readonly column: number
   readonly statistics: ColumnStatistics | undefined
   readonly rows: number
+  readonly analyzed: number
+  /** Whether policies or a security barrier hide some rows. Only leakproof comparisons may then use the statistics. */
+  isHidden(): boolean
 }
 
 /** The table column an expression is, through opened sub-queries and cosmetic casts. */
@@ -62,21 +125,46 @@ export function columnOf(scope: PlanScope, expr: Expr): ColumnRef | undefined {
   if (e.kind !== 'var' || e.column <= 0) return undefined
   const owner = scope.outer(e.up)
   const source = owner.sources[e.entry]
-  if (source?.kind === 'inlined') return columnOf(source.scope, source.exprs[e.column - 1])
   const entry = owner.entry(e.entry)
-  if (entry.kind !== 'relation') return undefined
-  const stats = scope.builder.context.names.catalog.statistics(entry.relation)
-  return {
-    relation: entry.relation,
-    column: e.column,
-    statistics: stats?.columns[e.column],
-    rows: relationRows(scope, entry.relation),
+  const { catalog } = scope.builder.context.names
+  const relation = entry?.kind === 'relation' ? catalog.relation(entry.relation) : undefined
+  if (source?.kind === 'inlined') {
+    const column = columnOf(source.scope, source.exprs[e.column - 1])
+    return column && relation && isBarrier(relation) ? { ...column, isHidden: () => true } : column
   }
+  if (entry.kind !== 'relation') return undefined
+  const own =
+    member?.isUsed && member.rel.scope === owner && member.rel.entry === e.entry ? member.table.oid : undefined
+  const { rows, analyzed, column } = own === undefined ? namedRows(scope, entry) : ownRows(scope, own)
+  const number =
+    own === undefined ? e.column : liveColumn(catalog.relationOf(own), relation!.columns[e.column - 1].name)!.number
+  const isHidden = (): boolean => relation !== undefined && isSecured(owner.reader, relation)
+  return { relation: entry.relation, column: e.column, statistics: column(number), rows, analyzed, isHidden }
+}
+
+/** As `columnOf`, and also an expression that an index has. That has a negative column number. */
+export function subjectOf(scope: PlanScope, expr: Expr): ColumnRef | undefined {
+  const column = columnOf(scope, expr)
+  if (column !== undefined || expr.kind === 'var') return column
+  const read = firstColumn(scope, expr)
+  const { catalog } = scope.builder.context.names
+  const known = read && catalog.statistics(read.relation)?.expressions
+  const [rel] = known === undefined ? [] : relsOf(scope, expr)
+  if (rel === undefined) return undefined
+  const keys = catalog.relationOf(read!.relation).indexes.flatMap((oid) => catalog.relationOf(oid).index!.columns)
+  const at = keys.findIndex((key) => key.expr && known![exprKey(key.expr)] && matchesKey(rel, scope, expr, key))
+  return at < 0 ? undefined : { ...read!, column: -1 - at, statistics: known![exprKey(keys[at].expr!)] }
+}
+
+function firstColumn(scope: PlanScope, expr: Expr): ColumnRef | undefined {
+  let found = expr.kind === 'var' ? columnOf(scope, expr) : undefined
+  someChild(expr, (child) => (found = firstColumn(scope, child)) !== undefined)
+  return found
 }
 
 /** How many different values a column has. */
 export function distinctCount(scope: PlanScope, expr: Expr): number {
-  const column = columnOf(scope, expr)
+  const column = subjectOf(scope, expr)
   if (column === undefined) return distinctGuess
   const d = column.statistics?.distinct
   if (d !== undefined && d !== 0) return Math.max(1, d > 0 ? d : -d * column.rows)
@@ -142,15 +230,39 @@ function isUnique(scope: PlanScope, relation: number, column: number): boolean {
 }
 
 const selectivities = new WeakMap<Condition, number>()
+const memberSelectivities = new WeakMap<Condition, Map<number, number>>()
 
 /** The share of rows that a condition keeps; asked again and again while joins are ordered. */
 export function selectivity(c: Condition): number {
-  let share = c.selectivity ?? selectivities.get(c)
-  if (share === undefined) {
-    share = Math.min(1, Math.max(1e-9, of(c.scope, c.expr)))
-    selectivities.set(c, share)
+  if (c.selectivity !== undefined) return c.selectivity
+  const estimate = (): number => Math.min(1, Math.max(1e-9, of(c.scope, c.expr)))
+  const own = member
+  // An assumption for each member would cost every execution too much.
+  if (
+    own === undefined ||
+    own.isUsed ||
+    c.rels.size !== 1 ||
+    !c.rels.has(own.rel) ||
+    !hasOnlyConstants(c.scope, c.expr)
+  )
+    return getOrInsert(selectivities, c, estimate)
+  own.isUsed = true
+  try {
+    return getOrInsert(
+      getOrInsert(memberSelectivities, c, () => new Map()),
+      own.table.oid,
+      estimate,
+    )
+  } finally {
+    own.isUsed = false
   }
-  return share
+}
+
+/** Whether it is made of the columns of its own query and of values that all executions share. */
+function hasOnlyConstants(scope: PlanScope, e: Expr): boolean {
+  if (e.kind === 'var' || e.kind === 'sublink') return e.kind === 'var' && e.up === 0
+  const foreseen = foresee(scope, e)
+  return foreseen === undefined ? everyChild(e, (child) => hasOnlyConstants(scope, child)) : !foreseen.varies
 }
 
 function of(scope: PlanScope, e: Expr): number {
@@ -158,25 +270,25 @@ function of(scope: PlanScope, e: Expr): number {
     case 'and':
       return conjunctionSelectivity(e.args.map((a) => condition(scope, a)))
     case 'or':
-      return 1 - e.args.reduce((s, a) => s * (1 - of(scope, a)), 1)
+      return 1 - e.args.reduce((s, a) => s * (1 - ofAlternative(scope, a)), 1)
     case 'not':
       return 1 - of(scope, e.arg)
     case 'const':
       return e.text === 't' ? 1 : 0
     case 'isnull': {
-      const fraction = columnOf(scope, e.arg)?.statistics?.nullFraction ?? 0.005
+      const fraction = subjectOf(scope, e.arg)?.statistics?.nullFraction ?? 0.005
       return e.negated ? 1 - fraction : fraction
     }
     case 'func':
       return ofCall(scope, e)
     case 'anyall':
-      return (columnOf(scope, e.left) === undefined ? sampled(scope, e, 0.5) : undefined) ?? ofList(scope, e)
+      return ofList(scope, e)
     case 'rowcompare':
       return range(scope, { ...e, kind: 'func', func: e.funcs[0], args: [e.left[0], e.right[0]] }, e.test[0] === '<')
     case 'booltest':
       return e.negated === (e.test === 'false') ? of(scope, e.arg) : 1 - of(scope, e.arg)
     case 'var':
-      return columnOf(scope, e)?.statistics
+      return subjectOf(scope, e)?.statistics
         ? equality(scope, e, { kind: 'const', text: 't', type: e.type, typmod: -1 })
         : 0.5
     case 'sublink':
@@ -188,6 +300,11 @@ function of(scope: PlanScope, e: Expr): number {
   }
 }
 
+/** In `current_setting('app.role') = 'admin' OR tenant = …`, the first alternative keeps all rows or none. */
+function ofAlternative(scope: PlanScope, e: Expr): number {
+  return fractionByValues(scope, 'is true', knobs.minSampledRows, [e], Number) ?? of(scope, e)
+}
+
 /** About how many items an array has. */
 export function listLength(scope: PlanScope, list: Expr): number {
   if (list.kind === 'sublink' && list.link === 'array') return querySize(scope, list.query).rows
@@ -195,51 +312,70 @@ export function listLength(scope: PlanScope, list: Expr): number {
   return list.kind === 'array' ? list.items.length : (expectCount(scope, list, (array) => array.items.length) ?? 10)
 }
 
-function ofList(scope: PlanScope, { left, right, any }: Expr & { kind: 'anyall' }): number {
-  const among =
-    right.kind === 'array' && !right.nested && right.items.length <= 10
-      ? right.items.reduce((share, item) => share + equality(scope, left, item), 0)
-      : listLength(scope, right) * equality(scope, left, undefined)
-  // ALL is NOT IN, nearly always.
-  return any ? Math.min(1, among) : Math.max(equalGuess, 1 - among)
+function ofList(scope: PlanScope, e: AnyAll): number {
+  const { left, right, any } = e
+  const operator = operatorByOid(e.operator)
+  const items = right.kind === 'array' && !right.nested && right.items.length <= 10 ? right.items : undefined
+  const ofItem = (item: Expr): number => ofCall(scope, { ...e, kind: 'func', args: [left, item] })
+  if (operator === undefined || operator.restrict === (any ? 'eqsel' : 'neqsel')) {
+    const members = membershipFraction(scope, e)
+    const bySample = members === undefined && subjectOf(scope, left) === undefined ? sampled(scope, e, 0.5) : undefined
+    if (bySample !== undefined) return bySample
+    const among =
+      members ??
+      amongValues(scope, left, right) ??
+      items?.reduce((share, item) => share + equality(scope, left, item), 0) ??
+      listLength(scope, right) * equality(scope, left, undefined)
+    return any ? Math.min(1, among) : Math.max(equalGuess, 1 - among)
+  }
+  const bySample = sampled(scope, e, any ? matchGuess : 1 - matchGuess)
+  if (bySample !== undefined) return bySample
+  const shares = items?.map(ofItem) ?? [
+    ofItem({ ...right, type: typeOf(scope, right.type).element, kind: 'casevalue' }),
+  ]
+  const product =
+    shares.reduce((all, share) => all * (any ? 1 - share : share), 1) ** (items ? 1 : listLength(scope, right))
+  return any ? 1 - product : product
 }
 
 function ofCall(scope: PlanScope, e: Func): number {
-  if (spatialPredicateOf(e.func) !== undefined) return sampled(scope, e, spatialGuess) ?? spatialGuess
+  const bySample = (guess: number): number => sampled(scope, e, guess) ?? guess
+  if (spatialPredicateOf(e.func) !== undefined) return bySample(spatialGuess)
   const operator = e.operator === undefined ? undefined : operatorByOid(e.operator)
-  if (e.func === startsWithFunction) return sampled(scope, e, matchGuess) ?? matchGuess
-  if (operator === undefined || e.args.length !== 2) return sampled(scope, e, rangeGuess) ?? rangeGuess
+  if (e.func === startsWithFunction) return bySample(matchGuess)
+  if (operator === undefined || e.args.length !== 2) return bySample(rangeGuess)
   const [left, right] = e.args
-  const hasColumn = e.args.some((side) => columnOf(scope, side) !== undefined)
+  const hasColumn = e.args.some((side) => subjectOf(scope, side) !== undefined)
   switch (operator.restrict) {
     case 'eqsel':
-      if (!hasColumn) return sampled(scope, e, equalGuess) ?? equalGuess
-      return columnOf(scope, left) === undefined ? equality(scope, right, left) : equality(scope, left, right)
+      if (e.args.some(isCtid)) return equality(scope, e.args.find(isCtid)!, undefined)
+      if (!hasColumn) return searchFraction(scope, e, '=') ?? bySample(equalGuess)
+      return subjectOf(scope, left) === undefined ? equality(scope, right, left) : equality(scope, left, right)
     case 'neqsel':
-      return 1 - equality(scope, left, right)
+      return 1 - (subjectOf(scope, left) === undefined ? equality(scope, right, left) : equality(scope, left, right))
     case 'scalarltsel':
     case 'scalarlesel':
-      return hasColumn ? range(scope, e, true) : (sampled(scope, e, rangeGuess) ?? rangeGuess)
+      return hasColumn ? range(scope, e, true) : bySample(rangeGuess)
     case 'scalargtsel':
     case 'scalargesel':
-      return hasColumn ? range(scope, e, false) : (sampled(scope, e, rangeGuess) ?? rangeGuess)
-    case 'likesel':
-    case 'iclikesel':
-      return sampled(scope, e, matchGuess) ?? matchGuess
+      return hasColumn ? range(scope, e, false) : bySample(rangeGuess)
     case 'nlikesel':
     case 'icnlikesel':
-      return sampled(scope, e, 1 - matchGuess) ?? 1 - matchGuess
-    case 'regexeqsel':
-    case 'contsel':
+    case 'regexnesel':
+    case 'icregexnesel':
+      return bySample(1 - matchGuess)
     case 'rangesel':
-    case 'arraycontsel':
-    case 'matchingsel':
-    case 'tsmatchsel':
-      return operator.restrict === 'rangesel' && !/[@&]$|^@>/.test(operator.name) ? rangeGuess : matchGuess
+      return bySample(/[@&]$|^@>/.test(operator.name) ? matchGuess : rangeGuess)
     default:
-      return rangeGuess
+      return (
+        searchFraction(scope, e, operator.name) ??
+        bySample(searchEstimators.test(operator.restrict) ? matchGuess : rangeGuess)
+      )
   }
 }
+
+/** PostgreSQL's estimators of the operators that search for few rows. */
+const searchEstimators = /^((ic)?(like|regexeq)|prefix|network|area|(array)?cont|matching|tsmatch|ltreeparent)sel$/
 
 /** A column is skewed if a value is this many times as common, or as rare, as the average. */
 const skew = 4
@@ -255,7 +391,7 @@ function sampled(scope: PlanScope, e: Expr, guess: number): number | undefined {
   const column = columns.size === 1 ? columnOf(scope, only) : undefined
   if (column?.statistics === undefined || column.rows < knobs.minSampledRows) return undefined
   // An estimate must not reveal what an arbitrary function returns for hidden rows.
-  if (scope.builder.context.names.catalog.relation(column.relation)?.rowSecurity === true) return undefined
+  if (column.isHidden()) return undefined
   if (contains(e, 'param') || !isFixed(scope, overParameter)) return undefined
   const test = testOf(scope, overParameter)
   const { types } = scope.builder.context
@@ -269,72 +405,88 @@ function testOf(scope: PlanScope, e: Expr): (value: Value) => boolean {
   return (value) => compiled({ types, p: [value] } as unknown as Execution) === true
 }
 
+const isCtid = (e: Expr): boolean => e.kind === 'func' && e.func === rowCtid
+
 function equality(scope: PlanScope, left: Expr, right: Expr | undefined): number {
-  const column = columnOf(scope, left)
-  const other = right === undefined ? undefined : columnOf(scope, right)
-  if (column !== undefined && other !== undefined)
-    return 1 / Math.max(distinctCount(scope, left), distinctCount(scope, right!))
-  if (column === undefined) return equalGuess
-  const s = column.statistics
-  const distinct = distinctCount(scope, left)
-  if (s === undefined || right === undefined) return 1 / distinct
-  const type = typeOf(scope, right.type)
-  const common = s.commonFrequencies.reduce((a, b) => a + b, 0)
-  const rare = Math.max(0, 1 - common - s.nullFraction) / Math.max(1, distinct - s.commonValues.length)
-  const frequencies = (): ((value: Value) => number) => {
-    const { types } = scope.builder.context
-    const byKey = new Map<unknown, number>()
-    for (const [i, text] of type.hashable ? s.commonValues.entries() : []) {
-      const sampled = sampledValue(type, text, types)
-      if (sampled !== null) byKey.set(type.key(sampled), s.commonFrequencies[i])
-    }
-    return (value) => (byKey.size === 0 ? rare : (byKey.get(type.key(value)) ?? rare))
+  const column = subjectOf(scope, left)
+  if (column === undefined) {
+    const [rel] = isCtid(left) ? relsOf(scope, left) : []
+    const entry = rel?.scope.entry(rel.entry)
+    return entry?.kind === 'relation' ? 1 / namedRows(scope, entry).rows : equalGuess
   }
-  const value = knownValue(scope, right)
-  if (value !== undefined && value !== null) return frequencies()(value)
-  const isSkewed = [...s.commonFrequencies, ...(distinct > s.commonValues.length ? [rare] : [])].some(
-    (f) => f * distinct > skew || f * distinct < 1 / skew,
+  const { statistics } = column
+  const distinct = distinctCount(scope, left)
+  const other = right === undefined ? undefined : subjectOf(scope, right)
+  if (other !== undefined) {
+    const otherDistinct = distinctCount(scope, right!)
+    const even = 1 / Math.max(distinct, otherDistinct)
+    if (statistics === undefined || other.statistics === undefined) return even
+    // Values that were not there at ANALYZE may be all that a query joins.
+    return Math.max(even / 10, joinFraction([statistics, distinct], [other.statistics, otherDistinct]))
+  }
+  const frequency = right && frequencies(scope, column, right, right.type)
+  const byValue =
+    frequency && fractionByValues(scope, `${column.relation}.${column.column} =`, column.rows, [right], frequency)
+  return byValue ?? Math.max(0.01, 1 - (statistics?.nullFraction ?? 0)) / distinct
+}
+
+/** `column = ANY (list)` by the frequency of each item. */
+function amongValues(scope: PlanScope, left: Expr, list: Expr): number | undefined {
+  const column = subjectOf(scope, left)
+  const frequency = column && frequencies(scope, column, list, typeOf(scope, list.type).element)
+  if (frequency === undefined) return undefined
+  return fractionByValues(
+    scope,
+    `${column!.relation}.${column!.column} in`,
+    column!.rows,
+    [list],
+    ({ items }: SqlArray) => {
+      const first = items.slice(0, knobs.maxEstimatedListItems)
+      const sum = first.reduce((all: number, item) => all + (item === null ? 0 : frequency(item)), 0)
+      return Math.min(1, (sum * items.length) / Math.max(1, first.length))
+    },
   )
-  if (!isSkewed || column.rows < knobs.minSampledRows || !contains(right, 'param') || !isFixed(scope, right))
-    return 1 / distinct
-  const rows = expectRows(scope, `${column.relation}.${column.column} = ${exprKey(right)}`, () => {
-    const [given, frequencyOf] = [overValues(scope, right), frequencies()]
-    return (values) => {
-      const known = given(values) ?? undefined
-      return known === undefined ? undefined : frequencyOf(known) * column.rows
-    }
-  })
-  return rows === undefined ? 1 / distinct : rows / column.rows
 }
 
-/** The value of a constant, also one that is cast to the column's type; undefined when it is known later. */
-function knownValue(scope: PlanScope, e: Expr): Value {
-  if (e.kind === 'const') return constantValue(scope, e)
-  return e.kind === 'func' && e.args.every((a) => a.kind === 'const') ? compile(scope, e).constant?.value : undefined
-}
-
-/** Whether it can be computed while planning. `now() - interval '1 day'` is near enough for as long as the plan is kept. */
-function isPredictable(scope: PlanScope, e: Expr): boolean {
-  if (isFixed(scope, e)) return true
-  if (!'DT'.includes(typeOf(scope, e.type).category)) return false
-  if (e.kind !== 'func') return e.kind === 'sqlvalue'
-  return e.func < firstUserOid && !scope.isVolatile(e) && e.args.every((arg) => isPredictable(scope, arg))
+/** Returns the fraction of rows that have a value of a type. Undefined where the operand's value is not worth an assumption. */
+function frequencies(
+  scope: PlanScope,
+  { statistics, rows, analyzed }: ColumnRef,
+  operand: Expr,
+  oid: number,
+): ((value: Value) => number) | undefined {
+  if (statistics === undefined || statistics.commonValues.length === 0 || oid === 0) return undefined
+  const { commonFrequencies } = statistics
+  const distinct = statistics.distinct > 0 ? statistics.distinct : -statistics.distinct * rows
+  // Rows that came after ANALYZE, beyond those that automatic ANALYZE tolerates, may have new values.
+  const unseen = Math.max(0, 1 - (1.25 * analyzed) / rows) / (distinct + 1)
+  const rare = Math.max(restOf(statistics) / Math.max(1, distinct - commonFrequencies.length), unseen, 1 / rows)
+  const isSkewed =
+    commonFrequencies[0] * distinct > skew || Math.min(rare, commonFrequencies.at(-1)!) * distinct < 1 / skew
+  if (!isSkewed && foresee(scope, operand)?.varies !== false) return undefined
+  const [type, { types }] = [typeOf(scope, oid), scope.builder.context]
+  return (value) => withSample(statistics, type, types, (sample) => sample.frequency(value)) ?? rare
 }
 
 /** @param less the comparison holds if its left side is the smaller one */
 function range(scope: PlanScope, comparison: Func, less: boolean): number {
-  if (contains(comparison, 'param')) return rangeGuess
-  return rangeFraction(scope, comparison, less)?.([]) ?? rangeGuess
+  const fraction = rangeFraction(scope, comparison, less)
+  return (fraction?.limit.varies === false ? fraction.of(codeOf(scope, fraction.limit)([])) : undefined) ?? rangeGuess
 }
 
-/** Returns the fraction of rows that pass an inequality between a column and a value, as a function of the parameters. */
-export function rangeFraction(scope: PlanScope, comparison: Func, less: boolean): OfValues<number> | undefined {
-  const side = comparison.args.findIndex((e) => columnOf(scope, e) !== undefined)
-  const statistics = side < 0 ? undefined : columnOf(scope, comparison.args[side])!.statistics
+export interface RangeFraction {
+  readonly limit: Foreseen
+  of(limit: Value): number | undefined
+}
+
+/** The fraction of rows that pass an inequality between a column and a value, as a function of that value. */
+export function rangeFraction(scope: PlanScope, comparison: Func, less: boolean): RangeFraction | undefined {
+  const side = comparison.args.findIndex((e) => subjectOf(scope, e) !== undefined)
+  const statistics = side < 0 ? undefined : subjectOf(scope, comparison.args[side])!.statistics
   if (statistics === undefined || comparison.func >= firstUserOid) return undefined
   const [column, other] = [comparison.args[side], comparison.args[1 - side]]
-  if (!isPredictable(scope, other)) return undefined
-  const limitOf = overValues(scope, other)
+  const foreseen = foresee(scope, other)
+  if (foreseen === undefined) return undefined
   const code = callable(
     scope,
     comparison.func,
@@ -344,14 +496,16 @@ export function rangeFraction(scope: PlanScope, comparison: Func, less: boolean)
   const type = typeOf(scope, column.type)
   const { types } = scope.builder.context
   const isComparable = other.type === column.type || (isInteger(other.type) && isInteger(column.type))
-  return (values) => {
-    const limit = limitOf(values)
-    if (limit === undefined || limit === null) return undefined
-    const test = (value: Value): boolean =>
-      (side === 0 ? code(value, limit, types) : code(limit, value, types)) === true
-    const fraction = withSample(statistics, type, types, (sample) =>
-      sample.range(test, less === (side === 0), isComparable ? limit : undefined, rangeGuess),
-    )
-    return fraction === undefined ? undefined : Math.max(0.0001, fraction)
+  return {
+    limit: foreseen,
+    of: (limit) => {
+      if (limit === undefined) return undefined
+      const test = (value: Value): boolean =>
+        (side === 0 ? code(value, limit, types) : code(limit, value, types)) === true
+      const fraction = withSample(statistics, type, types, (sample) =>
+        sample.range(test, less === (side === 0), isComparable ? limit : undefined, rangeGuess),
+      )
+      return fraction === undefined ? undefined : Math.max(0.0001, fraction)
+    },
   }
 }

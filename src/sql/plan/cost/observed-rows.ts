@@ -2,13 +2,13 @@
  * Cardinality feedback (Stillger et al., "LEO", 2001). Joins count the rows of their inputs. A count far from its estimate
  * invalidates the cached plan, and replaces the estimate when the statement is planned again.
  *
- * After the first correction a count can only rise, so parameters that alternate between few and many rows settle on the
- * plan for many.
+ * The replacement is on trial: if its first runs take more work (execute/work.ts) on average than those of the plan before it,
+ * the corrections are withdrawn. They are tried again only if the old plan becomes the costlier one.
  *
  * A plan that was made for a small table is also invalidated when the table grows, without waiting for ANALYZE.
  */
 
-import { knobs, probe } from '../../../base/index.ts'
+import { getOrInsert, knobs, probe } from '../../../base/index.ts'
 import type { RowObserver } from '../../execute/join/join.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Entry, Query } from '../../query.ts'
@@ -16,19 +16,38 @@ import type { Entry, Query } from '../../query.ts'
 /** @param mayLag accepts a cached estimate that a load may have outdated */
 export type RowEstimator = (oid: number, mayLag?: boolean) => number | undefined
 
-/** What the executions of one statement have seen. A signature identifies a set of relations with their conditions. */
+/** Row counts by signature, which identifies a set of relations with their conditions. */
+type Corrections = ReadonlyMap<number, number>
+
+/** A plan that has been replaced: what it was made with, and its average work. */
+interface Predecessor {
+  readonly rows: Corrections | undefined
+  readonly work: number
+}
+
+/** What the executions of one statement have seen. */
 interface History {
-  readonly entries: Map<Entry, number>
-  readonly rows: Map<number, number>
-  corrections: number
+  rows?: Corrections | undefined
+  /** Until the replacement's first run. */
+  predecessor?: Predecessor | undefined
+  /** The average work of the last replacement that was rejected. */
+  rejectedWork?: number
+  replacements?: number
   /** A plan has had the uses that it gave to `reconsiderAfter`. */
   isRepeated?: boolean
 }
 
-const histories = new WeakMap<Query, History>()
+const histories = new WeakMap<object, History>()
+
+/** For a statement that is bound again for each plan. @param owner lives as long as the statement */
+export function continueHistory(statement: Query, owner: object): void {
+  histories.set(
+    statement,
+    getOrInsert(histories, owner, () => ({})),
+  )
+}
 
 export class ObservedRows {
-  /** Set when an execution has corrected an estimate of this plan. */
   #outdated = false
   /** The sizes that this plan assumes, by OID. */
   #tableRows: Map<number, number | undefined> | undefined
@@ -37,21 +56,24 @@ export class ObservedRows {
   #usesSinceCheck = 0
   #usesLeft = Number.POSITIVE_INFINITY
   readonly #statement: Query | undefined
-  #known: History | undefined
-  #uses: Map<Entry, number> | undefined
+  readonly #rows: Corrections | undefined
+  readonly #predecessor: Predecessor | undefined
+  /** The counts of the last run that were far from their estimates. */
+  #surprises: Map<number, number> | undefined
+  /** Of the runs that have come to their end. */
+  #runs = 0
+  #work = 0
+  #uses: Map<number, number> | undefined
 
   constructor(statement: Query | undefined) {
     this.#statement = statement
+    const history = statement && histories.get(statement)
+    this.#rows = history?.rows
+    this.#predecessor = history?.predecessor
   }
 
   get #history(): History {
-    this.#known ??= (this.#statement && histories.get(this.#statement)) ?? {
-      entries: new Map(),
-      rows: new Map(),
-      corrections: 0,
-    }
-    if (this.#statement !== undefined) histories.set(this.#statement, this.#known)
-    return this.#known
+    return this.#statement === undefined ? {} : getOrInsert(histories, this.#statement, () => ({}))
   }
 
   /** Whether the statement has run often enough for a longer search. */
@@ -64,19 +86,51 @@ export class ObservedRows {
     this.#usesLeft = uses
   }
 
-  /** Call it before reusing the plan of a statement that stays bound. Returns false if it is to be planned again. */
-  noteReuse(): boolean {
+  /**
+   * Call it before reusing the plan of a statement that stays bound. Returns false if it is to be planned again.
+   * @param hasLoaded the transaction has written many rows
+   */
+  noteReuse(hasLoaded: boolean): boolean {
     if (--this.#usesLeft <= 0) this.#outdated = this.#history.isRepeated = true
-    return !this.isOutdated()
+    return !this.isOutdated(hasLoaded)
   }
 
   /** Call it before each reuse of the plan. */
-  isOutdated(): boolean {
-    if (this.#smallTables !== undefined && ++this.#usesSinceCheck === knobs.planUsesPerSizeCheck) {
+  isOutdated(hasLoaded = false): boolean {
+    if (this.#smallTables !== undefined && (++this.#usesSinceCheck === knobs.planUsesPerSizeCheck || hasLoaded)) {
       this.#usesSinceCheck = 0
       for (const hasGrown of this.#smallTables.values()) this.#outdated ||= hasGrown()
     }
     return this.#outdated
+  }
+
+  /** Call it after each run. @param isComplete false if it failed or was closed early, so that its work is a lower bound */
+  noteRun(work: number, isComplete: boolean): void {
+    if (isComplete) {
+      this.#runs++
+      this.#work += work
+    }
+    const predecessor = this.#runs > knobs.replacementTrialRuns ? undefined : this.#predecessor
+    const surprises = this.#surprises
+    this.#surprises = undefined
+    if (this.#outdated || (predecessor === undefined && surprises === undefined)) return
+    const history = this.#history
+    const average = isComplete ? this.#work / this.#runs : (this.#work + work) / (this.#runs + 1)
+    history.predecessor = undefined
+    if (predecessor !== undefined && average > knobs.replacementWorkFactor * predecessor.work) {
+      probe('replacementPlanRejected')
+      history.rows = predecessor.rows
+      history.rejectedWork = average
+      this.#outdated = true
+      return
+    }
+    const { replacements = 0, rejectedWork = -1 } = history
+    if (surprises === undefined || replacements >= knobs.maxFeedbackCorrections || average <= rejectedWork) return
+    probe('cardinalityFeedback')
+    history.replacements = replacements + 1
+    history.predecessor = { rows: history.rows, work: this.#runs === 0 ? Number.POSITIVE_INFINITY : average }
+    history.rows = new Map([...(history.rows ?? []), ...surprises])
+    this.#outdated = true
   }
 
   /** Returns a table's estimated size, on which the plan depends from now on. */
@@ -95,17 +149,16 @@ export class ObservedRows {
 
   /** Returns a number for the next use of an entry, the same in each plan of the statement. */
   identify(entry: Entry): number {
-    const { entries } = this.#history
+    let name = entry.kind === 'relation' ? entry.relation : 0
+    for (let i = 0; i < entry.alias.length; i++) name = signatureOf(name, entry.alias.charCodeAt(i))
     this.#uses ??= new Map()
-    const use = this.#uses.get(entry) ?? 0
-    this.#uses.set(entry, use + 1)
-    // Entries that the planner derives are new each time.
-    if (!entries.has(entry) && entries.size < knobs.maxObservedEntries) entries.set(entry, entries.size + 1)
-    return signatureOf(entries.get(entry) ?? 0, use)
+    const use = this.#uses.get(name) ?? 0
+    this.#uses.set(name, use + 1)
+    return signatureOf(name, use)
   }
 
   rows(signature: number | undefined, estimate: number): number {
-    return (signature === undefined ? undefined : this.#known?.rows.get(signature)) ?? estimate
+    return (signature === undefined ? undefined : this.#rows?.get(signature)) ?? estimate
   }
 
   observer(signature: number | undefined, estimate: number): RowObserver | undefined {
@@ -118,12 +171,8 @@ export class ObservedRows {
       const [low, high] = estimate < actual ? [estimate, actual] : [actual, estimate]
       if (!knobs.cardinalityFeedback) return
       if (high < knobs.minFeedbackRows || high < knobs.feedbackErrorFactor * Math.max(1, low)) return
-      const history = this.#history
-      if (history.corrections >= knobs.maxFeedbackCorrections || actual <= (history.rows.get(signature) ?? -1)) return
-      probe('cardinalityFeedback')
-      history.rows.set(signature, Math.max(1, actual))
-      if (!this.#outdated) history.corrections++
-      this.#outdated = true
+      this.#surprises ??= new Map()
+      this.#surprises.set(signature, Math.max(1, actual))
     }
   }
 }

@@ -12,7 +12,7 @@ import { functionRows } from '../joins/from-problem.ts'
 import { condition } from '../joins/rel.ts'
 import { keyList } from '../paths/list-lookup.ts'
 import { PlanScope, refersOut } from '../scope.ts'
-import { columnOf, distinctCount, relationRows, rowsAsked, valueCount } from './estimate.ts'
+import { columnOf, distinctCount, namedRows, rowsAsked, valueCount } from './estimate.ts'
 import { conjunctionSelectivity } from './related-conditions.ts'
 
 export interface QuerySize {
@@ -102,7 +102,7 @@ function sizeOfEntry(scope: PlanScope, entry: Entry, levels: number): QuerySize 
   switch (entry.kind) {
     case 'relation': {
       const view = scope.builder.context.names.catalog.relation(entry.relation)?.view
-      return view === undefined ? scanned(relationRows(scope, entry.relation)) : querySize(scope, view, levels - 1)
+      return view === undefined ? scanned(namedRows(scope, entry).rows) : querySize(scope, view, levels - 1)
     }
     case 'subquery':
       return querySize(scope, entry.query, levels - 1)

@@ -6,13 +6,12 @@
  */
 
 import { knobs } from '../../../base/index.ts'
-import { contains } from '../../bind/function-call.ts'
 import { exprKey } from '../../bind/scope.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Func } from '../../query.ts'
 import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import { expectRows } from '../parameter-values.ts'
-import { type ColumnRef, columnOf, rangeFraction, rangeGuess, selectivity } from './estimate.ts'
+import { type ColumnRef, rangeFraction, rangeGuess, selectivity, subjectOf } from './estimate.ts'
+import { foresee, fractionByValues } from './foreseen-values.ts'
 
 /** PostgreSQL's guess for a range whose ends are unknown. */
 const boundedGuess = 0.005
@@ -42,10 +41,10 @@ function comparisonsOf(condition: Condition): readonly Comparison[] {
   if (found === undefined) {
     const sides = expr.args.length === 2 ? kinds[operatorByOid(expr.operator)?.name ?? ''] : undefined
     found = (sides ?? []).flatMap((kind, i) => {
-      const column = columnOf(scope, expr.args[i])
+      const column = subjectOf(scope, expr.args[i])
       const [rel] = relsOf(scope, expr.args[i])
       const other: Expr = expr.args[1 - i]
-      const isOwn = rel === undefined ? columnOf(scope, other) !== undefined : relsOf(scope, other).has(rel)
+      const isOwn = rel === undefined ? subjectOf(scope, other) !== undefined : relsOf(scope, other).has(rel)
       return column === undefined || isOwn ? [] : [{ condition, rel, column, kind }]
     })
     known.set(condition, found)
@@ -112,27 +111,31 @@ function range({ column }: Comparison, same: readonly Comparison[]): Group | und
   return { members, fraction: Math.max(between, 1 / Math.max(1, column.rows)) }
 }
 
-/** Returns the fraction of rows in a range with parameters among its ends, if their values are known. */
+/** Returns the fraction of rows in a range whose ends differ between executions, if their values are known. */
 function rangeByValues(column: ColumnRef, ends: readonly Comparison[]): number | undefined {
   if (column.rows < knobs.minSampledRows || column.statistics === undefined) return undefined
-  if (!ends.some(({ condition }) => contains(condition.expr, 'param'))) return undefined
+  const { scope } = ends[0].condition
+  const varies = ({ condition: c }: Comparison): boolean =>
+    (c.expr as Func).args.some((e) => foresee(c.scope, e)?.varies)
+  if (!ends.some(varies)) return undefined
+  const fractions = ends.flatMap(
+    ({ condition: c }) =>
+      rangeFraction(c.scope, c.expr as Func, operatorByOid((c.expr as Func).operator!)!.name[0] === '<') ?? [],
+  )
+  if (fractions.length < ends.length) return undefined
   const present = 1 - column.statistics.nullFraction
-  const key = `${column.relation} ${ends.map(({ condition }) => exprKey(condition.expr))}`
-  const rows = expectRows(ends[0].condition.scope, key, () => {
-    const fractions = ends.map(({ condition: { scope, expr } }) =>
-      rangeFraction(scope, expr as Func, operatorByOid((expr as Func).operator!)!.name[0] === '<'),
-    )
-    return (values) => {
-      const kept = { lower: present, upper: present, equal: present }
-      for (let i = 0; i < ends.length; i++) {
-        const fraction = fractions[i]?.(values)
-        if (fraction === undefined) return undefined
-        kept[ends[i].kind] = Math.min(kept[ends[i].kind], fraction)
-      }
-      return Math.max(1, (kept.lower + kept.upper - present) * column.rows)
+  const kindsOfEnds = ends.map(({ kind }) => kind)
+  const key = `${column.relation}.${column.column} ${kindsOfEnds}`
+  const operands = fractions.map(({ limit }) => limit.expr)
+  return fractionByValues(scope, key, column.rows, operands, (...limits) => {
+    const kept = { lower: present, upper: present, equal: present }
+    for (const [i, kind] of kindsOfEnds.entries()) {
+      const fraction = fractions[i].of(limits[i])
+      if (fraction === undefined) return undefined
+      kept[kind] = Math.min(kept[kind], fraction)
     }
+    return Math.max(1 / column.rows, kept.lower + kept.upper - present)
   })
-  return rows === undefined ? undefined : rows / column.rows
 }
 
 function keyJoin({ condition, column }: Comparison, same: readonly Comparison[]): Group | undefined {

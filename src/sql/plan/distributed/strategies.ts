@@ -41,6 +41,8 @@ import type { SplitQuery } from './split-query.ts'
 const fragmentCost = 150
 const shippedRowCost = 0.03
 const shippedByteCost = 0.0003
+/** Estimate: column blocks take a half to a quarter of their tuples' size. */
+const tupleBytesPerStoredByte = 3
 /** A pull returns at most this much per round trip. */
 const pullBytes = 512 * 1024
 /** The barrier on the worker, the start, and the first pull. */
@@ -320,8 +322,12 @@ export class Strategies {
 
   /** The cost of sending all stored rows of a table once. */
   #tableShipping({ oid, storage }: RelationDescriptor): number {
-    const bytes = storage === 0 ? 0 : this.#hosts.estimate(storageSpan(storage)).bytes
-    return relationRows(this.#scope, oid) * rowCost + bytes * shippedByteCost
+    const rows = relationRows(this.#scope, oid)
+    const analyzed = this.#scope.builder.context.names.catalog.statistics(oid)
+    const stored = storage === 0 ? 0 : this.#hosts.estimate(storageSpan(storage)).bytes
+    // Rows travel as tuples, whose size ANALYZE measures. Column blocks are smaller.
+    const bytes = analyzed?.rows ? (rows * analyzed.bytes) / analyzed.rows : stored * tupleBytesPerStoredByte
+    return rows * rowCost + bytes * shippedByteCost
   }
 }
 

@@ -14,7 +14,7 @@ import { quantify, userOperatorTest } from './user-operator.ts'
 export function buildAnyAll(scope: PlanScope, expr: Expr & { kind: 'anyall' }, sub: Build, c: Collector): Node {
   const negator = expr.any ? undefined : operatorByOid(operatorByOid(expr.operator)?.negator ?? 0)
   const negated = negator && { ...expr, any: true, func: negator.code, operator: negator.oid }
-  if (negated && hashedTypes(scope, negated)) return buildNot(buildAnyAll(scope, negated, sub, c))
+  if (negated && hashedTypes(scope, negated)) return buildNot(sub(negated))
   const left = sub(expr.left)
   const right = sub(expr.right)
   const element = typeOf(scope, expr.right.type).element

@@ -26,7 +26,6 @@ import type { Value } from '../../types/type.ts'
 import { volatileCall } from '../cluster-planning.ts'
 import { isCorrelatedCte } from '../correlation.ts'
 import { selectivity } from '../cost/estimate.ts'
-import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { commonSize, type QuerySize } from '../cost/query-size.ts'
 import { callCaseRules, rejectingCode, withInputCollation } from '../expressions/collation.ts'
 import { compile, typeOf } from '../expressions/compile.ts'
@@ -40,7 +39,7 @@ import { normalCondition } from '../normalize/conditions.ts'
 import { normalize } from '../normalize/normalize.ts'
 import { nonNullColumns } from '../normalize/outer-joins.ts'
 import { expectCount } from '../parameter-values.ts'
-import { built, cheapest, compileAll, type Path, rowCost } from '../paths/access-path.ts'
+import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { withAutomaticIndex } from '../paths/automatic-path.ts'
 import { listLookup, membershipList } from '../paths/list-lookup.ts'
 import { memberPaths } from '../paths/member-paths.ts'
@@ -54,9 +53,9 @@ import { tablePlanners } from '../table-planner.ts'
 import { withoutUnread } from '../unread-columns.ts'
 import { expansionOf, viewQuery } from '../view.ts'
 import { addBarrier } from './barrier.ts'
-import { hashKeys, joinWays, lookupJoin } from './join-methods.ts'
-import { type Item, isOneTable, joinAll, joinInOrder } from './join-order.ts'
+import type { Item } from './join-order.ts'
 import { type Alternative, alternative } from './key-join.ts'
+import { addLeftJoin, fullJoin } from './outer-join.ts'
 import { type Condition, condition, containsSublink, queryRels, Rel, relsOf, setRel, subset } from './rel.ts'
 import { extractSemiJoins, type SemiJoin } from './semi-join.ts'
 import { subqueryPaths } from './subquery-paths.ts'
@@ -95,7 +94,7 @@ export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undef
 /** Adds a FROM tree to the problem. `nullable`: under the null-extended side of an outer join. */
 export function addFrom(problem: Problem, scope: PlanScope, node: FromNode, nullable: boolean): void {
   if (node.kind === 'entry') addEntry(problem, scope, node.entry, nullable)
-  else if (node.join !== 'inner') problem.items.push(outerJoin(scope, node, nullable))
+  else if (node.join !== 'inner') addOuterJoin(problem, scope, node, nullable)
   else {
     for (const side of [node.left, node.right]) addFrom(problem, scope, side, nullable)
     addWhere(problem, scope, node.on)
@@ -526,91 +525,15 @@ export function iterator(
 
 // ---- outer joins
 
-function outerJoin(scope: PlanScope, node: FromNode & { kind: 'join' }, nullable: boolean): Item {
-  const swap = node.join === 'right'
-  const type = swap ? 'left' : (node.join as 'left' | 'full')
-  const leftProblem = emptyProblem()
-  const rightProblem = emptyProblem()
-  addFrom(leftProblem, scope, swap ? node.right : node.left, nullable || type === 'full')
-  addFrom(rightProblem, scope, swap ? node.left : node.right, true)
-  const leftRels = new Set(leftProblem.items.flatMap((i) => [...i.rels]))
-  const rightRels = new Set(rightProblem.items.flatMap((i) => [...i.rels]))
-  const rels = new Set([...leftRels, ...rightRels])
+function addOuterJoin(problem: Problem, scope: PlanScope, node: FromNode & { kind: 'join' }, nullable: boolean): void {
+  const isFull = node.join === 'full'
+  const [left, right] = [emptyProblem(), emptyProblem()]
+  const [first, second] = node.join === 'right' ? [node.right, node.left] : [node.left, node.right]
+  addFrom(left, scope, first, nullable || isFull)
+  addFrom(right, scope, second, true)
   const on = conjuncts(node.on).map((c) => condition(scope, c))
-  const inside = [...leftProblem.conditions, ...rightProblem.conditions, ...on]
-  const referred = [...leftProblem.items, ...rightProblem.items].flatMap((i) => [...i.needs])
-  const needs = new Set([...referred, ...inside.flatMap((c) => [...c.rels])].filter((r) => !rels.has(r)))
-  // A lateral sub-query that was opened up leaves its references to the left side in its conditions: they join.
-  const lateral = type === 'full' ? [] : rightProblem.conditions.filter((c) => [...c.rels].some((r) => leftRels.has(r)))
-  const rightOwn = rightProblem.conditions.filter((c) => !lateral.includes(c))
-  let asked = 0
-  const paths: Item['paths'] = (available, conditions, order) => {
-    // Conditions on the preserved side alone may be applied before the join; the others only above it.
-    const preserved =
-      type === 'left'
-        ? conditions.filter(
-            (c) => subset(c.rels, new Set([...leftRels, ...available])) && [...c.rels].some((r) => leftRels.has(r)),
-          )
-        : []
-    // Each join around this one asks with its condition and without: in time only one of those is handed further down.
-    const spared = ++asked > knobs.maxOuterJoinPlans ? preserved.filter((c) => !subset(c.rels, leftRels)).slice(1) : []
-    const early = preserved.filter((c) => !spared.includes(c))
-    const late = conditions.filter((c) => !early.includes(c) && subset(c.rels, new Set([...rels, ...available])))
-    const ofLeft = [...leftProblem.conditions, ...early]
-    const left =
-      order === undefined
-        ? joinAll(leftProblem.items, ofLeft, available)
-        : joinInOrder(leftProblem.items, ofLeft, available, order)
-    if (left === undefined || (order !== undefined && type === 'full')) return []
-    const outer = new Set([...available, ...leftRels])
-    const rightOnly = on.filter((c) => subset(c.rels, new Set([...rightRels, ...available])))
-    const joining = [...lateral, ...on.filter((c) => type === 'full' || !rightOnly.includes(c))]
-    const rightConditions = type === 'full' ? rightOwn : [...rightOwn, ...rightOnly]
-    const needsLeft = rightProblem.items.some((i) => [...i.needs].some((r) => leftRels.has(r)))
-    const ways: Path[] = []
-    const right = needsLeft || order !== undefined ? undefined : joinAll(rightProblem.items, rightConditions, available)
-    if (right !== undefined) {
-      const matched = left.rows * right.rows * combinedSelectivity(joining)
-      const rows = Math.max(left.rows, type === 'full' ? Math.max(matched, right.rows) : matched)
-      ways.push(...joinWays(type, left, right, leftRels, rightRels, joining, rows))
-      // The smaller side is the one to hash.
-      if (
-        type === 'left' &&
-        right.rows > Math.max(knobs.largeFromItemRows, 4 * left.rows) &&
-        hashKeys(joining, rightRels, leftRels).keys.length > 0
-      )
-        ways.push(...joinWays('right', right, left, rightRels, leftRels, joining, rows))
-    }
-    if (type === 'left') {
-      const inner = joinAll(rightProblem.items, [...rightConditions, ...joining], outer)
-      const rows = left.rows * Math.max(1, inner.rows)
-      ways.push({
-        rows,
-        startup: left.startup,
-        ordered: left.ordered,
-        cost: scope.builder.penalty('nestloop') + left.cost + left.rows * inner.cost + rows * rowCost,
-        build: () => {
-          const keys = hashKeys(joining, leftRels, rightRels)
-          const whole = isOneTable(rightProblem.items) ? right : undefined
-          return lookupJoin('left', built(left), { left, inner, whole, keys, builder: scope.builder })
-        },
-      })
-    }
-    const best = cheapest(ways)
-    if (late.length === 0) return [best]
-    return [
-      {
-        ...best,
-        rows: Math.max(
-          1e-6,
-          late.reduce((n, c) => n * selectivity(c), best.rows),
-        ),
-        build: () => new Filter(built(best), compileAll(late)),
-      },
-    ]
-  }
-  const tables = type === 'left' ? leftProblem.items.flatMap((item) => item.tables ?? []) : []
-  return { rels, needs, paths: remembered(rels, needs, paths), builder: scope.builder, tables }
+  if (isFull) problem.items.push(fullJoin(left, right, on))
+  else addLeftJoin(problem, left, right, on)
 }
 
 /**

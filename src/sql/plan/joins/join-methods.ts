@@ -2,22 +2,23 @@
 
 import { knobs, probe } from '../../../base/index.ts'
 import type { Operator } from '../../execute/execution.ts'
-import { AdaptiveLoop } from '../../execute/join/adaptive-loop.ts'
+import { AdaptiveLoop, type HashFallback } from '../../execute/join/adaptive-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
 import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
 import { LateralLoop } from '../../execute/join/lateral-loop.ts'
 import { MergeJoin } from '../../execute/join/merge-join.ts'
 import { Lookahead } from '../../execute/lookahead.ts'
-import { type Computation, Materialize, Project } from '../../execute/operators/basic.ts'
+import { type Computation, Filter, Materialize, Project } from '../../execute/operators/basic.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { drain } from '../../execute/prefetch.ts'
 import { addJoinFilter } from '../../execute/scan/runtime-filter.ts'
 import type { Type } from '../../types/type.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
+import { selectivity } from '../cost/estimate.ts'
 import { equalityType } from '../expressions/collation.ts'
 import { compile, computeBelow } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
-import { built, compileAll, decodeCost, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
+import { built, compileAll, decodeCost, lookupCost, type Path, rowCost, withReadsAbove } from '../paths/access-path.ts'
 import { withRecordedKeys } from '../reads/recorded-paths.ts'
 import type { PlanBuilder } from '../scope.ts'
 import { type Condition, type EquiKey, equiKey, type Rel } from './rel.ts'
@@ -27,6 +28,10 @@ const buildCost = 0.018
 /** Estimate: the cost of a row that comes in a batch, for the table and for the search in it. */
 const batchBuildCost = 0.004
 const batchProbeCost = 0.0004
+/** About what a row takes in a hash table. */
+const hashedBytes = 100
+/** Enough for a rescan to lose against hashing or keeping the rows. */
+const assumedRescans = 20
 
 /** Returns the cost of hashing a path's rows, less that of decoding them if they come in batches. */
 export function hashingCost({ rows, batched }: Path): number {
@@ -36,6 +41,10 @@ export function hashingCost({ rows, batched }: Path): number {
 /** Returns the same for searching a table for each of them. */
 export function probingCost({ rows, batched }: Path): number {
   return rows * (batched ? batchProbeCost - decodeCost : rowCost)
+}
+
+function firstRowCost({ startup, cost, rows }: Path): number {
+  return startup + (cost - startup) / Math.max(1, rows)
 }
 
 export interface HashKeys {
@@ -58,10 +67,10 @@ export function joinWays(
   rightRels: ReadonlySet<Rel>,
   conditions: readonly Condition[],
   rows: number,
+  { keys, rest } = hashKeys(conditions, leftRels, rightRels),
 ): Path[] {
   const out: Path[] = []
   const builder = builderOf(leftRels)
-  const { keys, rest } = hashKeys(conditions, leftRels, rightRels)
   if (keys.length > 0) {
     const probesBatches = left.batched && (type === 'inner' || rest.length === 0)
     out.push({
@@ -83,6 +92,7 @@ export function joinWays(
           operator.observeLeft = builder.observed.observer(left.signature, left.rows)
           operator.observeRight = builder.observed.observer(right.signature, right.rows)
           operator.expectedRight = right.rows
+          operator.peeks = firstRowCost(left) < right.cost + hashingCost(right)
           if (rows < left.rows * knobs.runtimeFilterShare) addJoinFilter(operator)
           return operator
         }
@@ -122,6 +132,16 @@ export function joinWays(
   return out
 }
 
+/** The rows of a path that pass the conditions. */
+export function withFilter(path: Path, conditions: readonly Condition[]): Path {
+  if (conditions.length === 0) return path
+  const rows = Math.max(
+    1e-6,
+    conditions.reduce((n, c) => n * selectivity(c), path.rows),
+  )
+  return { ...path, rows, build: () => new Filter(built(path), compileAll(conditions)) }
+}
+
 export function builderOf(rels: ReadonlySet<Rel>): PlanBuilder {
   for (const rel of rels) return rel.scope.builder
   throw new Error('a side of a join has no relation')
@@ -155,29 +175,55 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
   const uses = new Set<number>()
   const right = builder.recording(uses, () => built(inner))
   const outer = builder.clustered ? new Lookahead(input, { kind: 'read', work: [(x) => drain(x, right)] }) : input
-  const threshold = switchThreshold(lookup)
-  const loop =
-    threshold === undefined
-      ? new LateralLoop(type, outer, right, uses, builder.isOrderVisible)
-      : new AdaptiveLoop(type, outer, right, uses, {
-          threshold,
-          right: built(whole!),
-          join: (l, r) => hashJoin(type, l, r, keys!.keys, keys!.rest, builder),
-        })
+  const loop = maySwitch(lookup)
+    ? new AdaptiveLoop(type, outer, right, uses, {
+        ...switchLimits(lookup),
+        right: built(whole!),
+        join: (l, r) => {
+          const join = hashJoin(type, l, r, keys!.keys, keys!.rest, builder)
+          join.spills &&= !left.ordered
+          return join
+        },
+      })
+    : new LateralLoop(type, outer, right, uses, builder.isOrderVisible)
   loop.observeLeft = builder.observed.observer(left.signature, left.rows)
   return loop
 }
 
+/**
+ * The cost of a nested loop's inner side. One that reads about all its rows again for each left row, and cannot switch to hashing,
+ * wins only on an estimate of one left row, and is ruinous if that is wrong. It costs too much to be chosen.
+ *
+ * @param once reads the right side without the left one, if that is possible
+ */
+export function loopCost(lookup: Lookup, once: Path | undefined): number {
+  const { builder, left, inner } = lookup
+  const rescans = once !== undefined && inner.cost > knobs.maxLookupCostShare * once.cost && !maySwitch(lookup)
+  return builder.penalty('nestloop') + (Math.max(1, left.rows) + (rescans ? assumedRescans : 0)) * inner.cost
+}
+
+/** Whether a hash join of its rows need not spill, and so keeps the order of the other side. */
+export function fitsInMemory({ workMemory }: PlanBuilder, { rows }: Path): boolean {
+  return rows * hashedBytes <= workMemory
+}
+
+function maySwitch({ builder, left, whole, keys }: Lookup): boolean {
+  if (!knobs.adaptiveJoins || whole === undefined || !keys?.keys.length) return false
+  if ((left.ordered && !fitsInMemory(builder, whole)) || builder.disabled('hashjoin')) return false
+  return keys.rest.every((c) => !c.hasSublink && !c.volatile) && unbatchedCost(keys.rest, 1) === 0
+}
+
 /** Switches once the lookups have cost as much as building the hash table will, which at most doubles the best cost. */
-function switchThreshold({ builder, left, inner, whole, keys }: Lookup): number | undefined {
-  if (!knobs.adaptiveJoins) return undefined
-  if (whole === undefined || !keys?.keys.length || left.ordered || builder.disabled('hashjoin')) return undefined
-  if (keys.rest.some((c) => c.hasSublink || c.volatile) || unbatchedCost(keys.rest, 1) > 0) return undefined
+function switchLimits({ builder, left, inner, whole }: Lookup): Pick<HashFallback, 'threshold' | 'work'> {
   const given = builder.context.planning?.adaptiveJoinRows ?? -1
-  if (given >= 0) return given
-  const breakEven = (whole.cost + hashingCost(whole)) / inner.cost
+  if (given >= 0) return { threshold: given, work: Number.POSITIVE_INFINITY }
   probe('adaptiveJoins')
-  return Math.ceil(Math.max(knobs.minJoinSwitchRows, knobs.joinSwitchFactor * left.rows, breakEven))
+  const hashing = whole!.cost + hashingCost(whole!)
+  const expected = knobs.joinSwitchFactor * left.rows
+  return {
+    threshold: Math.ceil(Math.max(knobs.minJoinSwitchRows, expected, hashing / inner.cost)),
+    work: Math.max(knobs.minJoinSwitchRows * lookupCost, 2 * left.rows * inner.cost, hashing),
+  }
 }
 
 function mergeWay(
@@ -282,6 +328,7 @@ export function hashJoin(
     keyText: text,
     typeOfRegister: (r) => builder.typeOfRegister(r),
     hasEffects: builder.isOrderVisible,
+    readsBoth: builder.context.reads !== undefined || builder.fragmentInputs !== undefined,
     existence,
   })
 }

@@ -6,15 +6,16 @@
 
 import { getOrInsert, knobs } from '../../../base/index.ts'
 import { spend } from '../../bind/effort.ts'
+import { firstUserOid } from '../../types/oids.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { signatureOf } from '../cost/observed-rows.ts'
 import { built, cheapest, type Order, type Path, rowCost } from '../paths/access-path.ts'
 import type { PlanBuilder } from '../scope.ts'
 import { onePerClass } from './equivalence.ts'
-import { builderOf, hashKeys, joinWays, lookupJoin } from './join-methods.ts'
+import { builderOf, type HashKeys, hashKeys, joinWays, lookupJoin, loopCost, withFilter } from './join-methods.ts'
 import { type Condition, type Rel, relsOf, subset } from './rel.ts'
 
-/** Something to be joined: a relation, or an outer join already planned. */
+/** Something to be joined: a relation, or a join that is planned by itself. */
 export interface Item {
   readonly rels: ReadonlySet<Rel>
   /** Ways to read it when the registers of `available` are set; conditions are those it may apply. Some may have the `order`. */
@@ -26,11 +27,19 @@ export interface Item {
   readonly isTable?: boolean
   /** Tables that can be divided: the item's rows are then the union of its rows for each part. */
   readonly tables?: readonly Rel[]
+  /**
+   * Replaces `paths` in a dependent item: the inner side of a LEFT, semi or anti join. Joins it to an input that has its `needs`.
+   * @param streams the first rows must come early, and in the input's order if that has one
+   */
+  readonly joinTo?: (input: Path, outer: ReadonlySet<Rel>, streams: boolean) => Path
 }
 
 export function isOneTable(items: readonly Item[]): boolean {
-  return items.length === 1 && items[0].isTable === true
+  return items.length === 1 && readsOneTable(items[0])
 }
+
+/** Estimate: a lookup of about ten rows. An ordered plan does not compare a cheaper one with reading the item once. */
+const cheapLookupCost = 0.5
 
 interface Joined extends Path {
   readonly rels: ReadonlySet<Rel>
@@ -47,7 +56,7 @@ export function joinAll(items: readonly Item[], conditions: readonly Condition[]
   const groups = connected(items, usable).map((members) => joinGroup(members, usable, outer))
   groups.sort((a, b) => a.rows - b.rows)
   return groups.reduce((left, right) => ({
-    ...joinPair(left, right, undefined, left.rels, right.rels, [])!,
+    ...joinPair(left, right, right.rels, linkOf([], left.rels, right.rels)),
     rels: new Set([...left.rels, ...right.rels]),
   }))
 }
@@ -75,6 +84,7 @@ export function joinInOrder(
       own,
       items.map(({ rels }, i) => (i === first ? { ...path, rels } : undefined)),
       outer,
+      true,
     )
   if (order.keys.length === 0) {
     const starts = [...items.keys()].filter((i) => subset(items[i].needs, outer)).slice(0, knobs.maxExhaustiveJoinItems)
@@ -93,11 +103,10 @@ export function joinInOrder(
 function joinGroup(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
   if (items.length === 1) return single(items[0], ownConditions(items, conditions, outer)[0], outer)
   const edges = edgesBetween(items, conditions)
-  const best = items.length <= knobs.maxExhaustiveJoinItems ? exhaustive(items, edges, conditions, outer) : undefined
-  if (best !== undefined) return best
   const own = ownConditions(items, conditions, outer)
   const alone = items.map((item, i) => (subset(item.needs, outer) ? single(item, own[i], outer) : undefined))
-  return greedy(items, edges, own, alone, outer)
+  const best = items.length <= knobs.maxExhaustiveJoinItems ? exhaustive(items, edges, own, alone, outer) : undefined
+  return best ?? greedy(items, edges, own, alone, outer)
 }
 
 /** The items in groups that conditions and lateral references hold together. */
@@ -159,7 +168,12 @@ function single(item: Item, own: readonly Condition[], outer: ReadonlySet<Rel>):
   const rels = [...item.rels]
   // A path that runs again for each outer row has no single row count.
   const isRepeated = outer.size > 0 || rels.length === 0 || rels.some((rel) => rel.scope.correlated)
-  const signature = isRepeated ? undefined : rels.reduce((sum, rel) => sum + signatureOf(rel.signature, own.length), 0)
+  // A count does not correct the plans for parameters with another estimate.
+  const variant = signatureOf(
+    own.length,
+    Math.round(Math.log(Math.max(1, path.rows)) / Math.log(knobs.planRowTolerance)),
+  )
+  const signature = isRepeated ? undefined : rels.reduce((sum, rel) => sum + signatureOf(rel.signature, variant), 0)
   return { ...path, rows: item.builder.observed.rows(signature, path.rows), signature, rels: item.rels }
 }
 
@@ -181,57 +195,110 @@ function ownConditions(
   return out
 }
 
-/** Every set of items from its best splits in two, small sets first; a cross product only where nothing connects. */
+/** The conditions between two inputs. Many pairs of inputs have the same. */
+interface Link {
+  readonly conditions: readonly Condition[]
+  readonly selectivity: number
+  readonly keys: HashKeys
+  /** If the right input is one item: joins it to a left input. Null if that lacks the item's `needs`. */
+  join: ((left: Joined) => Path) | null | undefined
+}
+
+function linkOf(connecting: readonly Condition[], left: ReadonlySet<Rel>, right: ReadonlySet<Rel>): Link {
+  const conditions = onePerClass(connecting)
+  const keys = hashKeys(conditions, left, right)
+  return { conditions, selectivity: combinedSelectivity(conditions), keys, join: undefined }
+}
+
+/** @param own the conditions on the item alone */
+function itemJoin(
+  item: Item,
+  own: readonly Condition[],
+  alone: Joined | undefined,
+  link: Link,
+  { left, outer, streams }: { left: ReadonlySet<Rel>; outer: ReadonlySet<Rel>; streams: boolean },
+): Link['join'] {
+  const available = new Set([...left, ...outer])
+  if (!subset(item.needs, available)) return null
+  const conditions = [...own, ...link.conditions]
+  const { joinTo, builder } = item
+  if (joinTo === undefined) {
+    const path = cheapest(item.paths(available, conditions))
+    const mayRescan = path.cost > cheapLookupCost && subset(item.needs, outer)
+    const once = alone ?? (mayRescan ? cheapest(item.paths(outer, own)) : undefined)
+    const lookup = { path, once, whole: readsOneTable(item) ? once : undefined }
+    return (input) => joinPair(input, alone, item.rels, link, lookup)
+  }
+  const id = [...item.rels, ...item.needs].reduce(
+    (sum, rel) => sum + signatureOf(rel.signature, -2 - item.rels.size),
+    0,
+  )
+  return (input) => {
+    spend(10)
+    const path = withFilter(joinTo(input, outer, streams), conditions)
+    const signature = input.signature && input.signature + id
+    return Object.assign(path, { signature, rows: builder.observed.rows(signature, path.rows) })
+  }
+}
+
+/** Every connected set of items from its best split in two. A set is a bit mask, so its subsets come before it. */
 function exhaustive(
   items: readonly Item[],
   edges: readonly Edge[],
-  conditions: readonly Condition[],
+  own: readonly (readonly Condition[])[],
+  alone: readonly (Joined | undefined)[],
   outer: ReadonlySet<Rel>,
 ): Joined | undefined {
-  const n = items.length
-  const full = (1 << n) - 1
+  const full = (1 << items.length) - 1
   const best: (Joined | undefined)[] = new Array(full + 1).fill(undefined)
-  const own = ownConditions(items, conditions, outer)
-  items.forEach((item, i) => {
-    if (subset(item.needs, outer)) best[1 << i] = single(item, own[i], outer)
-  })
-  const rels: ReadonlySet<Rel>[] = Array.from({ length: full + 1 }, () => new Set<Rel>())
-  for (let mask = 1; mask <= full; mask++)
-    rels[mask] = new Set(items.flatMap((item, i) => (mask & (1 << i) ? [...item.rels] : [])))
-  const masks = Array.from({ length: full }, (_, i) => i + 1).sort((a, b) => bits(a) - bits(b))
-  for (const mask of masks) {
-    if (bits(mask) < 2) continue
-    const inside = edges.filter((e) => (e.mask & ~mask) === 0)
-    for (const crossProducts of [false, true]) {
-      if (best[mask] !== undefined) break
-      for (let right = (mask - 1) & mask; right > 0; right = (right - 1) & mask) {
-        const left = mask ^ right
-        const l = best[left]
-        const only = (right & (right - 1)) === 0 ? 31 - Math.clz32(right) : -1
-        const item = only < 0 ? undefined : items[only]
-        if (l === undefined || (item === undefined && best[right] === undefined)) continue
-        const between = onePerClass(
-          inside.filter((e) => (e.mask & left) !== 0 && (e.mask & right) !== 0).map((e) => e.condition),
+  /** By set: the items that share a condition or a lateral reference with it. */
+  const near: number[] = new Array(full + 1).fill(0)
+  const references = items.map(({ needs }, i) =>
+    items.reduce((mask, { rels }, k) => ([...needs].some((rel) => rels.has(rel)) ? mask | (1 << k) : mask), 1 << i),
+  )
+  for (const mask of [...edges.map((e) => e.mask), ...references])
+    for (let bit = 1; bit <= mask; bit *= 2) if (mask & bit) near[bit] |= mask
+  for (const [i, path] of alone.entries()) best[1 << i] = path
+  const links = new Map<number, Link>()
+  spend((3 ** items.length) >> 2)
+  for (let mask = 3; mask <= full; mask++) {
+    const lowest = mask & -mask
+    if (mask === lowest) continue
+    near[mask] = near[lowest] | near[mask ^ lowest]
+    let chosen: Path | undefined
+    for (let right = (mask - 1) & mask; right > 0; right = (right - 1) & mask) {
+      const left = mask ^ right
+      const [l, r] = [best[left], best[right]]
+      if (l === undefined || (chosen !== undefined && l.cost >= chosen.cost)) continue
+      const only = (right & (right - 1)) === 0 ? 31 - Math.clz32(right) : -1
+      if (only < 0 && (r === undefined || (chosen !== undefined && l.cost + r.cost >= chosen.cost))) continue
+      const [from, to] = [left & near[right], only < 0 ? right & near[left] : right]
+      // A product of a few rows pays if they are the key of a third relation.
+      if (from === 0 && (only < 0 || !r || l.rows * r.rows > knobs.maxEarlyProductRows || !(near[left] & near[right])))
+        continue
+      const rightRels = r?.rels ?? items[only].rels
+      let link = links.get(from * (full + 1) + to)
+      if (link === undefined) {
+        const crossing = edges.filter((e) => (e.mask & ~mask) === 0 && e.mask & left && e.mask & right)
+        link = linkOf(
+          crossing.map((e) => e.condition),
+          l.rels,
+          rightRels,
         )
-        // A lateral item must have what it refers to on its left.
-        const available = item === undefined ? noRels : new Set([...rels[left], ...outer])
-        if (item !== undefined && !subset(item.needs, available)) continue
-        if (between.length === 0 && !crossProducts && !(item !== undefined && item.needs.size > 0)) continue
-        const inner = item && { item, path: cheapest(item.paths(available, [...own[only], ...between])) }
-        const joined = joinPair(l, best[right], inner, rels[left], rels[right], between)
-        if (joined === undefined) continue
-        const known: Joined | undefined = best[mask]
-        if (known === undefined || joined.cost < known.cost) best[mask] = { ...joined, rels: rels[mask] }
+        links.set(from * (full + 1) + to, link)
       }
+      if (only >= 0 && link.join === undefined)
+        link.join = itemJoin(items[only], own[only], r, link, { left: l.rels, outer, streams: false })
+      const joined = only < 0 ? joinPair(l, r, rightRels, link) : link.join?.(l)
+      // Of equal plans, the one in the written order stays.
+      if (joined !== undefined && (chosen === undefined || joined.cost < chosen.cost * (1 - 1e-12))) chosen = joined
     }
+    if (chosen === undefined) continue
+    const rels = new Set<Rel>()
+    for (const [i, item] of items.entries()) if (mask & (1 << i)) for (const rel of item.rels) rels.add(rel)
+    best[mask] = Object.assign(chosen, { rels })
   }
   return best[full]
-}
-
-function bits(mask: number): number {
-  let n = 0
-  for (let m = mask; m > 0; m &= m - 1) n++
-  return n
 }
 
 /**
@@ -245,6 +312,7 @@ function greedy(
   own: readonly (readonly Condition[])[],
   alone: readonly (Joined | undefined)[],
   outer: ReadonlySet<Rel>,
+  streams = false,
 ): Joined {
   const left = new Set(items.keys())
   let current: Joined | undefined
@@ -260,9 +328,10 @@ function greedy(
   const available = new Set([...rels, ...outer])
   const most = Math.max(4, Math.floor(knobs.greedyJoinCandidates / items.length))
   /** How each item is best looked up; found anew when there are more conditions to do that by. */
-  const lookups: { readonly by: number; readonly path: Path }[] = []
+  const lookups: { readonly by: number; readonly link: Link }[] = []
   while (left.size > 0) {
     const reachable = neighbours(edges, left)
+    for (const i of left) if (items[i].joinTo !== undefined && !reachable.has(i)) reachable.set(i, [])
     let next: { joined: Path; item: number } | undefined
     let tried = 0
     for (const connectedOnly of [true, false]) {
@@ -270,11 +339,11 @@ function greedy(
         const item = items[i]
         if (!subset(item.needs, available)) continue
         const connecting = reachable.get(i) ?? []
-        const between = onePerClass(connecting)
         if (lookups[i]?.by !== connecting.length)
-          lookups[i] = { by: connecting.length, path: cheapest(item.paths(available, [...own[i], ...between])) }
-        const joined = joinPair(current, alone[i], { item, path: lookups[i].path }, rels, item.rels, between)
-        if (joined === undefined) continue
+          lookups[i] = { by: connecting.length, link: linkOf(connecting, rels, item.rels) }
+        const { link } = lookups[i]
+        link.join ??= itemJoin(item, own[i], alone[i], link, { left: rels, outer, streams })
+        const joined = link.join!(current)
         if (next === undefined || joined.cost + joined.rows * rowCost < next.joined.cost + next.joined.rows * rowCost)
           next = { joined, item: i }
         if (++tried === most) break
@@ -291,8 +360,6 @@ function greedy(
   }
   return current
 }
-
-const noRels: ReadonlySet<Rel> = new Set()
 
 /** Items that a condition connects with what is joined already, with all such conditions. */
 function neighbours(edges: readonly Edge[], left: ReadonlySet<number>): Map<number, Condition[]> {
@@ -319,30 +386,35 @@ function neighbours(edges: readonly Edge[], left: ReadonlySet<number>): Map<numb
 function joinPair(
   left: Joined,
   rightAlone: Joined | undefined,
-  lookup: { readonly item: Item; readonly path: Path } | undefined,
-  leftRels: ReadonlySet<Rel>,
   rightRels: ReadonlySet<Rel>,
-  between: readonly Condition[],
-): Path | undefined {
-  spend(10 + between.length)
-  if (rightAlone === undefined && lookup === undefined) return undefined
-  const builder = lookup?.item.builder ?? builderOf(leftRels)
+  { conditions, selectivity, keys }: Link,
+  lookup?: { readonly path: Path; readonly once: Path | undefined; readonly whole: Path | undefined },
+): Path {
+  spend(10 + conditions.length)
+  const builder = builderOf(left.rels)
   const signature = left.signature && rightAlone?.signature && left.signature + rightAlone.signature
-  const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * combinedSelectivity(between)
-  const factor = between.length === 0 ? 1 : (builder.fragmentInputs?.joinFactor(leftRels, rightRels) ?? 1)
+  const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * selectivity
+  const factor = conditions.length === 0 ? 1 : (builder.fragmentInputs?.joinFactor(left.rels, rightRels) ?? 1)
   const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow * factor))
-  const ways = rightAlone === undefined ? [] : joinWays('inner', left, rightAlone, leftRels, rightRels, between, rows)
+  const ways = rightAlone ? joinWays('inner', left, rightAlone, left.rels, rightRels, conditions, rows, keys) : []
   if (lookup !== undefined) {
-    const inner = lookup.path
-    const whole = lookup.item.isTable ? rightAlone : undefined
-    const keys = whole && hashKeys(between, leftRels, rightRels)
+    const loop = { left, inner: lookup.path, whole: lookup.whole, keys, builder }
     ways.push({
       rows,
       startup: left.startup,
       ordered: left.ordered,
-      cost: builder.penalty('nestloop') + left.cost + left.rows * inner.cost + rows * rowCost,
-      build: () => lookupJoin('inner', built(left), { left, inner, whole, keys, builder }),
+      cost: left.cost + loopCost(loop, lookup.once) + rows * rowCost,
+      build: () => lookupJoin('inner', built(left), loop),
     })
   }
-  return { ...cheapest(ways), signature }
+  return Object.assign(cheapest(ways), { signature })
+}
+
+/** Whether it is a table, also with policies or table partitions. Its plan is then cheap enough to be built twice. */
+function readsOneTable({ rels, isTable, builder }: Item): boolean {
+  if (isTable) return true
+  const [{ scope, entry }] = rels
+  const read = scope.entry(entry)
+  if (rels.size > 1 || read.kind !== 'relation' || read.sample !== undefined) return false
+  return read.relation >= firstUserOid && builder.context.names.catalog.relationOf(read.relation).relkind === 'r'
 }

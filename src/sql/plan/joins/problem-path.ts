@@ -1,7 +1,7 @@
 /**
  * The rows of a join problem, with each of its conditions in its place:
  *
- *   those without columns, once → joins → semi-joins → sub-plans and volatile ones
+ *   those without columns, once → joins and semi-joins → sub-plans and volatile ones
  *
  * Not here: the order of the joins (join-order.ts).
  */
@@ -19,8 +19,8 @@ import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
 import { withDerivedFilters } from './or-conditions.ts'
-import { type Condition, containsSublink, type Rel, relsOf } from './rel.ts'
-import { joinedBy } from './semi-join.ts'
+import { type Condition, containsSublink, type Rel, relsOf, subset } from './rel.ts'
+import { joinedBy, type SemiJoin, semiItem } from './semi-join.ts'
 
 /**
  * @param asked conditions from outside, which may read the `available` relations
@@ -60,21 +60,26 @@ function joinedPath(
     const written = problem.conditions.filter((c) => !isConstant(c) && !late.includes(c))
     return withImpliedEqualities(written.flatMap(withDerivedFilters))
   })
-  const { items } = problem
+  // Among several tables, the search also places the semi-joins.
+  const isPlaced = (join: SemiJoin): boolean => problem.items.length > 1 && !subset(join.needs(), available)
+  const placed = problem.semi?.filter(isPlaced) ?? []
+  const items = [...problem.items, ...placed.map((join) => semiItem(join, problem.items[0].builder))]
   const conditions = [...early, ...asked]
   const joined =
     items.length === 0
       ? undefined
       : ((order && joinInOrder(items, conditions, available, order)) ?? joinAll(items, conditions, available))
   let { rows, cost, startup, ordered } = joined ?? { rows: 1, cost: 0, startup: 0, ordered: true }
-  const ways = (problem.semi ?? []).map((s) => {
-    const way = s.plan(rows, ordered)
-    ordered = way.ordered
-    rows = way.rows
-    cost += way.cost
-    startup += way.startup
-    return way
-  })
+  const ways = (problem.semi ?? [])
+    .filter((s) => !placed.includes(s))
+    .map((s) => {
+      const way = s.plan(rows, ordered)
+      ordered = way.ordered
+      rows = way.rows
+      cost += way.cost
+      startup += way.startup
+      return way
+    })
   // A subplan runs for each row, or fills a hash table. The estimate makes an index on its rows the cheaper way.
   cost += rows * rowCost * late.length
   if (once.some((c) => !c.hasSublink && isNeverTrue(c))) [rows, startup, cost] = [1e-6, 0, 0]

@@ -14,10 +14,19 @@ import { acts } from '../expressions/volatility.ts'
 import { normalize } from '../normalize/normalize.ts'
 import { hasOuterJoin } from '../normalize/outer-joins.ts'
 import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
-import { PlanScope, refersOut } from '../scope.ts'
+import { type PlanBuilder, PlanScope, refersOut } from '../scope.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
-import { hashingCost, hashJoin, hashKeys, lookupJoin, pairLoop, probingCost } from './join-methods.ts'
-import { isOneTable, joinAll } from './join-order.ts'
+import {
+  fitsInMemory,
+  hashingCost,
+  hashJoin,
+  hashKeys,
+  lookupJoin,
+  loopCost,
+  pairLoop,
+  probingCost,
+} from './join-methods.ts'
+import { type Item, isOneTable, joinAll } from './join-order.ts'
 import { type Condition, condition, containsSublink, type EquiKey, type Rel, relsOf, subset } from './rel.ts'
 
 export interface SemiJoin {
@@ -25,6 +34,8 @@ export interface SemiJoin {
   plan(leftRows: number, ordered: boolean): SemiWay
   /** Of reading all the sub-query's rows, without the left ones. */
   wholeCost(): number
+  /** The relations that it must follow. None if it has to follow all. */
+  needs(): ReadonlySet<Rel>
 }
 
 interface SemiWay {
@@ -36,9 +47,6 @@ interface SemiWay {
   build(left: Operator): Operator
 }
 
-/** About what a row takes in a hash table. */
-const hashedBytes = 100
-
 /** The left rows joined. */
 export function joinedBy(way: SemiWay, left: Operator): Operator {
   probe('semiJoins')
@@ -49,6 +57,16 @@ export function joinedBy(way: SemiWay, left: Operator): Operator {
     cost: input.cost + way.cost,
   })
   return operator
+}
+
+/** Lets the search of a join order place it. */
+export function semiItem(join: SemiJoin, builder: PlanBuilder): Item {
+  const joinTo = (input: Path): Path => {
+    const way = join.plan(input.rows, input.ordered)
+    const [startup, cost] = [input.startup + way.startup, input.cost + way.cost]
+    return { rows: way.rows, ordered: way.ordered, startup, cost, build: () => joinedBy(way, built(input)) }
+  }
+  return { rels: new Set(), needs: join.needs(), builder, paths: () => [], joinTo }
 }
 
 /** A join for the condition, undefined when it has another form. */
@@ -95,6 +113,7 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   return {
     plan: (leftRows, ordered) => join().plan(leftRows, ordered),
     wholeCost: () => join().wholeCost(),
+    needs: () => (acts(scope, link) ? new Set() : join().needs()),
   }
 }
 
@@ -152,21 +171,24 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
           hashingCost(alone) +
           leftRows * rowCost +
           unbatchedCost(rest, leftRows)
-    const loopCost = builder.penalty('nestloop') + leftRows * (parameterized.cost + rowCost)
+    const whole = isOneTable(problem.items) && nested.length === 0 ? alone : undefined
+    const lookup = { builder, left: { rows: leftRows, ordered }, inner: parameterized, whole, keys: { keys, rest } }
+    const lookupsCost = loopCost(lookup, keys.length > 0 ? alone : undefined) + leftRows * rowCost
     // A page needs few of the left rows, and all of a hash table.
     const read = ordered && scope.query.limit !== undefined ? 0.1 : 1
     const swappedCost =
       maySwap && !ordered ? swapped(alone!, leftRows) + builder.penalty('hashjoin') : Number.POSITIVE_INFINITY
-    if (swappedCost < Math.min(hashCost, loopCost)) {
+    if (swappedCost < Math.min(hashCost, lookupsCost)) {
       const turned = keys.map((key) => ({ ...key, left: key.right, right: key.left }))
       const build = (left: Operator) => hashJoin('right', built(alone!), left, turned, rest, builder, type)
       return { rows, ordered: false, startup: swappedCost, cost: swappedCost, build }
     }
-    if (alone !== undefined && hashCost <= loopCost * read) {
-      const inMemory = ordered && alone.rows * hashedBytes <= builder.workMemory
+    if (alone !== undefined && hashCost <= lookupsCost * read) {
+      const inMemory = ordered && fitsInMemory(builder, alone)
       const build = (left: Operator) => {
         const join = hashJoin(type, left, built(alone), keys, rest, builder)
         join.spills &&= !inMemory
+        join.peeks = true
         return join
       }
       return { rows, ordered: inMemory, startup: alone.cost, cost: hashCost, build }
@@ -175,12 +197,10 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
       const build = (left: Operator) => pairLoop(type, left, built(alone), [], builder)
       return { rows, ordered, startup: alone.startup, cost: alone.cost + leftRows * rowCost, build }
     }
-    const whole = isOneTable(problem.items) && nested.length === 0 ? alone : undefined
-    const lookup = { builder, left: { rows: leftRows, ordered }, inner: parameterized, whole, keys: { keys, rest } }
     const build = (left: Operator) => lookupJoin(type, left, lookup)
-    return { rows, ordered, startup: parameterized.startup, cost: loopCost, build }
+    return { rows, ordered, startup: parameterized.startup, cost: lookupsCost, build }
   }
-  return { plan, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }
+  return { plan, needs: () => outerRels, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }
 }
 
 /** The cost of hashing the left rows instead, and marking those that the subquery's rows match. */

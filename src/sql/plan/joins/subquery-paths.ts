@@ -22,7 +22,7 @@ import { isDiscreet } from './barrier.ts'
 import type { Item } from './join-order.ts'
 import { type Condition, type Rel, subset } from './rel.ts'
 
-const startCost = 20 * rowCost
+const startCost = 0.2
 /** A subquery with effects must not run again for each row of a join, unless it is LATERAL. */
 const repetitionCost = 1e10
 

@@ -17,7 +17,7 @@ import { SeqScan } from '../../execute/scan/seq-scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { Func, SortItem } from '../../query.ts'
 import { readsPerRow, remoteCost } from '../cluster-planning.ts'
-import { relationRows } from '../cost/estimate.ts'
+import { forMember, relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { type Compiled, compile } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
@@ -101,7 +101,7 @@ export function relationPaths(
     for (const r of c.rels) if (r !== rel && !available.has(r)) return false
     return true
   })
-  const whole = (): Path[] => wholeTablePaths(rel, usable, access, order)
+  const whole = (): Path[] => forMember(rel, access.descriptor, () => wholeTablePaths(rel, usable, access, order))
   return rel.scope.builder.fragmentInputs?.slicePaths(rel, access, usable, whole) ?? whole()
 }
 

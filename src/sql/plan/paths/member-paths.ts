@@ -15,7 +15,6 @@ import { MergeAppend } from '../../execute/operators/merge-append.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { Append, type AppendOptions } from '../../execute/scan/append.ts'
 import { storageSpan } from '../../execute/tables.ts'
-import { relationRows } from '../cost/estimate.ts'
 import { type Condition, type Rel, subset } from '../joins/rel.ts'
 import { registerTypes, sortKeys } from '../plan-query.ts'
 import { built, cheapest, lookupCost, type Order, type Path, relationPaths, sortCost } from './access-path.ts'
@@ -47,11 +46,10 @@ export function memberPaths(
     ({ seen }) => [seen.descriptor.oid, relationPaths(rel, usable, available, seen, wanted)] as const,
   )
   const unordered: Parts = ways.map(([oid, paths]) => [oid, cheapest(paths)])
-  // The conditions' selectivity is that in the whole table, so it counts the pruned partitions already.
-  const sizeOf = (all: readonly Member[]): number =>
-    all.reduce((n, { seen }) => n + relationRows(scope, seen.descriptor.oid), 0)
-  const [whole, left] = [sizeOf(members), sizeOf(possible)]
-  const rows = Math.max(1e-6, Math.min(left, (sum(unordered, (path) => path.rows) * whole) / Math.max(1, left)))
+  const rows = Math.max(
+    1e-6,
+    sum(unordered, (path) => path.rows),
+  )
   const share = filter && pruning!.fixesKey(filter) ? Math.max(1, possible.length) : 1
 
   /** @param combine gets the scans by OID, and a function that chooses among them if the plan has not done so */

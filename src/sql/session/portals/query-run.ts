@@ -54,6 +54,8 @@ export class QueryRun extends StatementDriver {
   /** The task's running time at the first row. */
   #firstRowMicros: number | undefined
   #isFinished = false
+  /** The session's counted work when the execution began. */
+  #workBefore = 0
 
   constructor(
     session: QuerySession,
@@ -77,6 +79,7 @@ export class QueryRun extends StatementDriver {
     const session = this.#session
     const plan = this.#plan
     const x = new Execution(plan.registers, this.#values, this.tx, session)
+    this.#workBefore = session.work
     x.isStatement = isStatement
     x.plan = plan
     x.startSlice()
@@ -226,6 +229,12 @@ export class QueryRun extends StatementDriver {
     this.#movable?.close()
     this.held?.close()
     if (!this.#isFinished) this.#plan.operator.close(this.x)
+    // Other statements may have run while the client paused.
+    const isAlone = this.#reported === 0
+    this.#plan.builder.observed.noteRun(
+      isAlone ? this.#session.work - this.#workBefore : 0,
+      isAlone && this.#isFinished,
+    )
     this.x.release()
     if (isRestart) this.#session.procedures.abandon()
     else if (this.rows > 0) this.#session.block.noteSeen(this.tx.snapshot)

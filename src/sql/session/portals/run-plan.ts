@@ -39,6 +39,8 @@ export class PlanRun extends StatementDriver {
   #closed = false
   /** The loop has had its turn since the last step. */
   #rested = true
+  #work = 0
+  #hasEnded = false
 
   /** @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row */
   constructor(session: StatementContext, plan: Plan, values: readonly Value[], rowGoal = 1, ownsSnapshot = false) {
@@ -76,7 +78,7 @@ export class PlanRun extends StatementDriver {
     const session = this.#session
     const { x } = this
     const { tx } = x
-    const { running } = session
+    const { running, work } = session
     if (this.#rested) x.startSlice()
     // Others may have run while something was waited for.
     session.running = x
@@ -85,16 +87,20 @@ export class PlanRun extends StatementDriver {
     try {
       const step = this.step(this.#movable ?? this.#plan.operator, isUnseen, rerunnable)
       this.#rested = step !== ROW
+      this.#hasEnded = step === END
       if (this.#rested) session.blocker = x.blocker
       return step
     } finally {
       session.running = running
+      this.#work += session.work - work
     }
   }
 
   protected closeExecution(): void {
     this.#movable?.close()
     this.#plan.operator.close(this.x)
+    this.#plan.builder.observed.noteRun(this.#work, this.#hasEnded)
+    this.#work = 0
     this.x.release()
   }
 

@@ -478,7 +478,8 @@ export class StatementCache {
   readonly #isUsable = (plan: Plan): boolean => {
     const session = this.#session
     if (plan.builder.reuse === 'same-catalog' && plan.catalog !== session.catalog) return false
-    return plan.role === session.role && plan.builder.observed.noteReuse() && isReusable(plan, session.clock)
+    const hasLoaded = (session.block.tx?.overlay.entries ?? 0) > knobs.minSampledRows
+    return plan.role === session.role && plan.builder.observed.noteReuse(hasLoaded) && isReusable(plan, session.clock)
   }
 
   /**
@@ -535,6 +536,8 @@ function sameTables(plan: Plan, before: Catalog, now: Catalog): boolean {
   const isSame = (oid: number): boolean => {
     const relation = now.relation(oid)
     if (before.relation(oid) !== relation || !sameParts(before, now, oid)) return false
+    // A parent's statistics are merged from those of its members.
+    if ((relation?.partitionOf ?? relation?.parents) && before.statistics(oid) !== now.statistics(oid)) return false
     return relation === undefined || isPublishedAlike(before, now, relation)
   }
   return plan.locks.every(({ key }) => isSame(Number(key))) && plan.related.every(isSame)

@@ -23,6 +23,7 @@ import {
   triggersFor,
 } from '../../catalog/partitions.ts'
 import { systemAcl } from '../../catalog/privileges.ts'
+import { TreeStatistics } from '../../catalog/tree-statistics.ts'
 import { findAccessMethod } from '../../ddl/index/index-definer.ts'
 import { relationOptions } from '../../ddl/table-hooks.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
@@ -107,7 +108,9 @@ function classRow(s: DdlContext, r: RelationDescriptor): Cells {
     relam: r.partitioning !== undefined ? 0 : table ? heap : r.index === undefined ? 0 : accessMethod(r.index.method),
     relfilenode: r.storage,
     relpages: statistics === undefined ? (table || r.view !== undefined ? 0 : 1) : Math.ceil(statistics.bytes / 16384),
-    reltuples: statistics?.rows ?? (table ? -1 : r.relkind === 'S' ? 1 : 0),
+    reltuples:
+      (r.partitioning === undefined ? statistics : TreeStatistics.of(s.names, r))?.rows ??
+      (table ? -1 : r.relkind === 'S' ? 1 : 0),
     relhasindex: r.indexes.length > 0,
     relpersistence: r.persistence,
     relkind: r.partitioning !== undefined ? 'p' : isPartitionedIndex(s, r) ? 'I' : r.relkind,

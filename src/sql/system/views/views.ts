@@ -4,11 +4,13 @@
  * Not here: sessions, locks and counters (activity.ts), information_schema.
  */
 
-import type { RelationDescriptor } from '../../catalog/descriptors.ts'
+import type { ColumnStatistics, RelationDescriptor } from '../../catalog/descriptors.ts'
+import { maxElementLength } from '../../catalog/elements.ts'
 import { factsOf } from '../../catalog/facts.ts'
 import { schemaName } from '../../catalog/names.ts'
 import { isSecured } from '../../catalog/privileges.ts'
 import { sampledValue } from '../../catalog/sampled-value.ts'
+import { TreeStatistics } from '../../catalog/tree-statistics.ts'
 import { deparserOver, indexDefinition, ruleDefinition, viewDefinition } from '../../deparse/definitions.ts'
 import { deparse } from '../../deparse/expression.ts'
 import type { Expr } from '../../query.ts'
@@ -16,7 +18,9 @@ import type { CatalogAccess, NodeAccess, Planning, SettingsAccess } from '../../
 import { arrayOf } from '../../types/container/array.ts'
 import { Interval } from '../../types/datetime/interval.ts'
 import { findZone, zoneNames } from '../../types/datetime/time-zone.ts'
+import { textOid, tsvectorOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
+import { compareText } from '../../types/string/code-points.ts'
 import { type Cells, define, defineIndexed } from './relation.ts'
 import { hasTriggers } from './relations.ts'
 import { everything, type Selection } from './search.ts'
@@ -110,36 +114,54 @@ function* sequences(s: CatalogAccess & NodeAccess): Iterable<Cells> {
 function* statistics(s: CatalogAccess, from: Selection): Iterable<Cells> {
   for (const { r, schema } of relationsOf(s, 'rm', from)) {
     if (isSecured(s.rights, r)) continue
-    const found = s.catalog.statistics(r.oid)
-    for (const [number, c] of Object.entries(found?.columns ?? {})) {
-      const column = r.columns[Number(number) - 1]
-      // Common values are values.
-      if (column === undefined || column.dropped || !s.rights.mayWithColumn(r, column.number, 'r')) continue
-      const type = s.types.types.type(column.type)
-      const values = (texts: readonly string[]) =>
-        texts.length === 0
-          ? null
-          : arrayOf(
-              column.type,
-              texts.map((t) => sampledValue(type, t, s.types)),
-            )
-      yield {
-        schemaname: schema,
-        tablename: r.name,
-        attname: column.name,
-        inherited: false,
-        null_frac: c.nullFraction,
-        avg_width: c.averageWidth,
-        n_distinct: c.distinct,
-        most_common_vals: values(c.commonValues),
-        most_common_freqs: c.commonFrequencies.length === 0 ? null : arrayOf(700, c.commonFrequencies),
-        histogram_bounds: values(c.histogram),
-        correlation: c.correlation,
-        most_common_elems: null,
-        most_common_elem_freqs: null,
-        elem_count_histogram: null,
+    const [own, tree] = [r.partitioning ? undefined : s.catalog.statistics(r.oid), TreeStatistics.of(s.names, r)]
+    for (const inherited of [false, true])
+      for (const column of (inherited ? tree : own) === undefined ? [] : r.columns) {
+        // Common values are values.
+        if (column.dropped || !s.rights.mayWithColumn(r, column.number, 'r')) continue
+        const c = inherited ? tree!.column(column.number, s.types) : own!.columns[column.number]
+        if (c === undefined) continue
+        yield {
+          schemaname: schema,
+          tablename: r.name,
+          attname: column.name,
+          inherited,
+          ...distribution(s, column.type, c),
+        }
       }
-    }
+  }
+}
+
+function distribution({ types }: CatalogAccess, oid: number, c: ColumnStatistics): Cells {
+  const values = (of: number, texts: readonly string[]) =>
+    texts.length === 0
+      ? null
+      : arrayOf(
+          of,
+          texts.map((text) => sampledValue(types.types.type(of), text, types)),
+        )
+  // As in PostgreSQL, only arrays and tsvectors show their elements, and the least and greatest frequency follow the list.
+  const element = oid === tsvectorOid ? textOid : types.types.type(oid).element
+  const { values: texts = [], frequencies = [] } = (element === 0 ? undefined : c.elements) ?? {}
+  const whole = [...texts.keys()]
+    .filter((i) => texts[i].length < maxElementLength)
+    .sort((a, b) => compareText(texts[a], texts[b]))
+  const shown = whole.map((i) => frequencies[i])
+  return {
+    null_frac: c.nullFraction,
+    avg_width: c.averageWidth,
+    n_distinct: c.distinct,
+    most_common_vals: values(oid, c.commonValues),
+    most_common_freqs: c.commonFrequencies.length === 0 ? null : arrayOf(700, c.commonFrequencies),
+    histogram_bounds: values(oid, c.histogram),
+    correlation: c.correlation,
+    most_common_elems: values(
+      element,
+      whole.map((i) => texts[i]),
+    ),
+    most_common_elem_freqs:
+      shown.length === 0 ? null : arrayOf(700, [...shown, Math.min(...shown), Math.max(...shown)]),
+    elem_count_histogram: null,
   }
 }
 

@@ -25,6 +25,11 @@ export class PartialSort extends OneInput {
     this.#runs = new Runs(input, keys.slice(0, sortedKeys), isOrderVisible)
     this.#sort = new Sort(this.#runs, keys, typeOfRegister, limit?.count, limit?.offset)
   }
+  /** A run ends only with the next one's first row, and the batches in which rows are read double. */
+  override expect(rows: number): void {
+    this.rowGoal = rows
+    this.input.expect(2 * (rows + 1))
+  }
   override require(needed: ReadonlySet<number>): void {
     this.#sort.require(needed)
   }

@@ -212,7 +212,7 @@ function planSelect(
     if (query.limit !== undefined || query.offset !== undefined) operator = planLimit(scope, operator, keys)
     return { ...planTargets(scope, late(operator), query.targets), rows: from.rows }
   }
-  if (sortsBeforeDistinct(scope)) {
+  if (!sorted && sortsBeforeDistinct(scope)) {
     operator = planSort(scope, operator, keys, undefined)
     sorted = true
   }

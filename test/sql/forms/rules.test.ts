@@ -164,6 +164,8 @@ test('filters and orders that enter a subquery keep its rows', async () => {
     'select * from (select id, dense_rank() over (order by a) as n, sum(b) over (order by a) from t) s where n = 2 order by 1',
     'select id, sum(b) over (order by a), lead(a) over (order by a) > 0 from t order by a, id desc limit 15',
     'select * from (select id, a from t union all select id, c from u) s order by a desc, id limit 25 offset 5',
+    'select * from (select a, b, count(*) from t group by b, a order by a desc limit 14) s order by 1, 2',
+    'select count(*), sum(a) from (select distinct a, b from t order by a limit 14) s',
     'select a, id from t order by a nulls first, b desc, id limit 33',
     'select id from t where (a, b) in (select c, c from u) order by 1',
     'select id from u where exists (select from (select a from t union all select b from t) s where a = u.c) order by 1',

@@ -47,6 +47,8 @@ select * from (select shelf, count(*) from item group by shelf) counts where she
 
 select count(*) from item where exists (select from sale where amount = shelf)
 
+select count(*) from item where not exists (select from sale where amount = shelf)
+
 select sum((select max(amount) from sale where item = id)) from item
 
 select doc -> 'list' ->> 1 from item where id = 9

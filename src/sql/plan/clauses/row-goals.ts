@@ -1,10 +1,12 @@
 /** Row goals: how many rows a query's consumer takes, and the order in which its input can then stop early. */
 import { knobs, probe } from '../../../base/index.ts'
 import { functionRow } from '../../bind/calls.ts'
+import { outputsOf } from '../../bind/collation.ts'
 import { sameExpr } from '../../bind/scope.ts'
-import type { Expr, Query, SortItem, WindowCall } from '../../query.ts'
+import type { Expr, SortItem, WindowCall } from '../../query.ts'
 import { int8Oid } from '../../types/oids.ts'
 import { rowsAsked, rowsExpected } from '../cost/estimate.ts'
+import { typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { isGrouped } from '../normalize/clauses.ts'
 import { startsWith } from '../normalize/push-down.ts'
@@ -38,14 +40,23 @@ export function inputOrder(scope: PlanScope, hasGoal: boolean): readonly SortIte
   const { query } = scope
   if (query.hasSrf) return []
   if (query.windows.length > 0) return hasGoal && streamsWindow(scope) ? windowOrder(query.windows[0]) : []
-  if (isGrouped(query) && !(hasGoal && isPageOfGroups(query))) return []
-  return query.distinct === undefined || (hasGoal && ordersDuplicatesTogether(query)) ? query.orderBy : []
+  const { distinct, groupBy, groupingSets, orderBy } = query
+  if (!isGrouped(query) && distinct === undefined) return orderBy
+  if (!hasGoal || groupingSets !== undefined || (isGrouped(query) && distinct !== undefined)) return []
+  if (distinct?.length) return ordersDuplicatesTogether(query) ? orderBy : []
+  return pageOfGroups(scope, distinct === undefined ? groupBy : outputsOf(query).map(({ expr }) => expr))
 }
 
-/** Whether the groups are asked for in the order of their keys. Rows in that order are then grouped only as far as needed. */
-function isPageOfGroups({ groupBy, groupingSets, orderBy }: Query): boolean {
-  if (groupingSets !== undefined || orderBy.length !== groupBy.length) return false
-  return groupBy.every((key) => key.kind === 'var' && orderBy.some((o) => sameExpr(o.expr, key)))
+/** If ORDER BY has only keys of the groups, returns it with the other keys. Rows in that order are grouped only as far as needed. */
+function pageOfGroups(scope: PlanScope, keys: readonly Expr[]): readonly SortItem[] {
+  const { orderBy, distinct } = scope.query
+  const isSorted = (key: Expr): boolean => orderBy.some(({ expr }) => sameExpr(expr, key))
+  const isPlain = (key: Expr): boolean => key.kind === 'var' || (distinct !== undefined && isSorted(key))
+  if (orderBy.length === 0 || !orderBy.every(({ expr }) => keys.some((key) => sameExpr(expr, key)))) return []
+  const others = keys.filter((key) => !isSorted(key) && key.kind !== 'const')
+  if (![...orderBy.map(({ expr }) => expr), ...others].every((key) => isPlain(key) && typeOf(scope, key.type).ordered))
+    return []
+  return [...orderBy, ...others.map((expr) => ({ expr, descending: false, nullsFirst: false }))]
 }
 
 /** Whether the query's only window returns rows before it has read all, in the order in which ORDER BY begins. */

@@ -6,6 +6,7 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf, type KeyPart, partitionKeyOf } from '../../catalog/partitions.ts'
 import type { Eval, Execution } from '../../execute/execution.ts'
 import { isNullStrategy, type KeyTest, PartitionRouter } from '../../execute/modify/partition-router.ts'
+import { acts } from '../expressions/volatility.ts'
 import { type Condition, condition, type Rel } from '../joins/rel.ts'
 import { isFixed } from '../partition-reach.ts'
 import { boundsOf, compileBound, equal, isNullTest } from './key-bounds.ts'
@@ -57,8 +58,8 @@ export class Pruning {
   /** Compiles the conditions' values. */
   filter(conditions: readonly Condition[]): KeyFilter {
     const tests = this.#keys.flatMap((key) => conditions.flatMap((c) => this.#testsOf(c, key)))
-    const disjunctions = conditions.flatMap(({ scope, expr, volatile, hasSublink }) => {
-      if (expr.kind !== 'or' || volatile || hasSublink) return []
+    const disjunctions = conditions.flatMap(({ scope, expr }) => {
+      if (expr.kind !== 'or' || acts(scope, expr)) return []
       const arms = expr.args.map((arm) => this.filter(conjuncts(arm).map((part) => condition(scope, part))))
       return arms.every((arm) => latestTest(arm) >= 0) ? [arms] : []
     })

@@ -18,13 +18,13 @@ import { referencesTo } from '../execute/constraints/foreign-keys.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { MovableQuery } from '../execute/operators/movable.ts'
 import type { Tables } from '../execute/tables.ts'
-import type { Entry, Expr, Query } from '../query.ts'
+import type { Entry, Expr, Query, SetReturning } from '../query.ts'
 import type { Field } from '../session-api.ts'
 import { ObservedRows, type RowEstimator } from './cost/observed-rows.ts'
 import { withRemoteQuery } from './distributed/remote-query.ts'
 import { tableFunctionBody } from './expressions/routine.ts'
 import { type Planner, planClusterRead, planParallelRead } from './heavy-reads.ts'
-import { tableCall } from './normalize/table-functions.ts'
+import { signatureOf, tableCall } from './normalize/table-functions.ts'
 import { planQuery } from './plan-query.ts'
 import { checkRights } from './query-privileges.ts'
 import { PlanBuilder } from './scope.ts'
@@ -213,18 +213,19 @@ export function lockList(
   const lockedWhole = new Set<Query>()
   /** The views being visited, which may form a cycle. */
   const openViews = new Set<number>()
-  const functionBodies = new Map<number, Query>()
-  /** By function: whether its body is being visited. */
-  const visiting = new Map<number, boolean>()
-  const visitFunction = (func: number): void => {
+  const functionBodies = new Map<string, Query>()
+  /** By signature: whether the body is being visited. */
+  const visiting = new Map<string, boolean>()
+  const visitFunction = (call: SetReturning): void => {
+    const signature = signatureOf(call)
     // A recursive function would be inlined without end.
-    if (visiting.get(func)) functionBodies.delete(func)
-    const body = visiting.has(func) ? undefined : tableFunctionBody(context!, func)
+    if (visiting.get(signature)) functionBodies.delete(signature)
+    const body = visiting.has(signature) ? undefined : tableFunctionBody(context!, call)
     if (body === undefined) return
-    functionBodies.set(func, body)
-    visiting.set(func, true)
+    functionBodies.set(signature, body)
+    visiting.set(signature, true)
     visitQuery(body)
-    visiting.set(func, false)
+    visiting.set(signature, false)
   }
   const visitQuery = (q: Query): void => {
     q.entries.forEach((e: Entry, i) => {
@@ -232,7 +233,7 @@ export function lockList(
       const locked = lockedWhole.has(q) || q.marks.some((m) => m.entries.includes(i))
       if (locked && e.kind === 'subquery') lockedWhole.add(e.query)
       const call = context && tableCall(e)
-      if (call !== undefined) visitFunction(call.func)
+      if (call !== undefined) visitFunction(call)
       if (e.kind !== 'relation' || systemRelation(e.relation) !== undefined) return
       add(e.relation, q.modify?.target === i ? rowExclusive : locked ? rowShare : accessShare, 'entry')
       const relation = catalog.relation(e.relation)

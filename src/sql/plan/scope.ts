@@ -43,7 +43,7 @@ const pseudoTypes: Readonly<Record<number, number>> = {
   [rowKey]: byteaOid,
 }
 
-const noBodies: ReadonlyMap<number, Query> = new Map()
+const noBodies: ReadonlyMap<string, Query> = new Map()
 
 /** The indirection through which a shared plan reaches the session that runs it. */
 export interface PlanBorrower {
@@ -121,8 +121,8 @@ export class PlanBuilder {
   fragmentInputs: FragmentInputs | undefined
   /** Queries whose aggregates return their states, for a gateway to merge. */
   readonly partialQueries = new Set<Query>()
-  /** The bodies of the table functions that may be inlined, by OID. The plan's locks cover their tables. */
-  functionBodies: ReadonlyMap<number, Query> = noBodies
+  /** The bodies of the table functions that may be inlined, by signature. The plan's locks cover their tables. */
+  functionBodies: ReadonlyMap<string, Query> = noBodies
   /** Counts the subqueries that were costed with join conditions or an order. */
   subqueryVariants = 0
 

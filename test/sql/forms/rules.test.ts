@@ -57,7 +57,7 @@ const where = (before: string, after = before): [string, string] => [
 const same = (text: string): [string, string] => [text, text]
 const join = (type: string, rest: string): string => `select t.id, c from t ${type} join u on u.id = t.a ${rest}`
 
-const rules: Record<string, readonly (readonly [before: string, after: string])[]> = {
+const rules: Record<string, readonly (readonly [before: string, after: string | RegExp])[]> = {
   pushNot: [
     where('not (a < 5 or b is null)', 'a >= 5 and b is not null'),
     where('not (a = any (array[1, null]))', 'a <> all (array[1, null])'),
@@ -79,6 +79,14 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
     where('a in (select 1 where false)'),
     where('a in (values (b), (1))'),
   ],
+  orToList: [where('a = 1 or a = 2', 'a = any (array[1, 2])'), where('a = 1 or a = b'), where('a = 1 or b = 2')],
+  splitRowSubquery: [
+    [
+      'select id from t where (a, b) = (select id, c from u where id = 1)',
+      /WHERE a = .*SELECT ROW.*\.f1 AND b = .*\.f2/,
+    ],
+    where('(a, b) = (select id, c from u where id = t.id)'),
+  ],
   notDistinctToEqual: [
     where('a is not distinct from 1', 'a = 1'),
     where('a is not distinct from null::int', 'a is null'),
@@ -90,7 +98,7 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
   ],
   dropDecidedArms: [where('1 is null or (2 > 1 and a = 1)', 'a = 1'), where('a = 1 or 1 = 1', 'true')],
   factorOr: [
-    where('(a = 1 and b = 1) or (a = 1 and b = 2)', 'a = 1 and (b = 1 or b = 2)'),
+    where('(a = 1 and b = 1) or (a = 1 and b = 2)', 'a = 1 and b = any (array[1, 2])'),
     where('a = 1 or (a = 1 and b = 2)', 'a = 1'),
   ],
   dropDecidedBranches: [
@@ -101,7 +109,6 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
   inlineTableFunctions: [
     ['select id from above(490) s', 'select id from lateral (select * from t where id > 490) s'],
     same('select id from changing() s'),
-    same('select s from above(499) s'),
     same('select * from endless(2) s'),
   ],
   moveHavingToWhere: [
@@ -127,6 +134,12 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
     same('select t.id from t left join u on c = t.a'),
     same("select t.id from t left join u on code = 'x'::char(3)"),
   ],
+  simplifyPartitionKeys: [
+    [
+      'select rank() over (partition by a, b order by id) from t where a = 1',
+      'select rank() over (partition by b order by id) from t where a = 1',
+    ],
+  ],
   simplifySortKeys: [
     ['select id from t where a = 1 order by a, case when true then id end', 'select id from t where a = 1 order by id'],
     same('select id from t where a = b order by a, id'),
@@ -143,7 +156,8 @@ const rules: Record<string, readonly (readonly [before: string, after: string])[
 for (const [name, cases] of Object.entries(rules))
   test(name, async () => {
     for (const [written, normal] of cases) {
-      assert.equal(textOf(written, true), textOf(normal, false))
+      if (normal instanceof RegExp) assert.match(textOf(written, true), normal)
+      else assert.equal(textOf(written, true), textOf(normal, false))
       const [actual, expected] = [await ours.ask(written), await theirs.ask(written)]
       assert.deepEqual([actual.error, actual.rows.toSorted()], [undefined, expected.rows.toSorted()], written)
     }
@@ -166,6 +180,14 @@ test('filters and orders that enter a subquery keep its rows', async () => {
     'select * from (select id, a from t union all select id, c from u) s order by a desc, id limit 25 offset 5',
     'select * from (select a, b, count(*) from t group by b, a order by a desc limit 14) s order by 1, 2',
     'select count(*), sum(a) from (select distinct a, b from t order by a limit 14) s',
+    'select id from t where (a, id) > (select a, id from t where id = 448) order by a, id limit 9',
+    'select id from t where a in (9, 3, null, 3) order by a desc, id desc limit 13',
+    'select id from t where id in (9, 3, 400, 3, 8, 7, 6) order by id desc limit 3',
+    'select id from t where a in (9, 3) order by id desc limit 13',
+    'select a from t where a > 47 order by a desc nulls last limit 11',
+    'select max(a), (select 1) from t having min(a) = 1',
+    'select * from (select count(*) over (order by a) as n from t) s where n < 25 order by 1',
+    'select to_json(s) from above(498) s order by id',
     'select a, id from t order by a nulls first, b desc, id limit 33',
     'select id from t where (a, b) in (select c, c from u) order by 1',
     'select id from u where exists (select from (select a from t union all select b from t) s where a = u.c) order by 1',

@@ -10,7 +10,7 @@ import type { Eval } from '../../execute/execution.ts'
 import { type IndexRange, IndexScan, nullKey, type RangeEnd } from '../../execute/scan/index-scan.ts'
 import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
-import type { IndexAccess, KeyCodec, TableAccess } from '../../execute/tables.ts'
+import type { IndexAccess, KeyCodec } from '../../execute/tables.ts'
 import { remoteCost } from '../../plan/cluster-planning.ts'
 import { listLength, selectivity } from '../../plan/cost/estimate.ts'
 import { combinedSelectivity } from '../../plan/cost/multicolumn-estimate.ts'
@@ -39,7 +39,9 @@ import {
   implied,
   isNullTest,
   type KeyColumn,
+  matchesKey,
   sortsAs,
+  strictOperands,
 } from '../../plan/paths/key-bounds.ts'
 import { distinctKeys } from '../../plan/paths/keyed-path.ts'
 import { CollatedScan } from './collated-scan.ts'
@@ -111,8 +113,11 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   const { equals } = search
   const list = equals.filter(isBound).find((b) => b.list)
   const merges = list !== undefined && canMerge(index, request, equals, list)
-  const direction =
-    order && (list === undefined || merges) ? directionFor(rel, access, index, equals.length, order) : undefined
+  // The ranges of a list are read in key order, so its column is sorted like one without a condition.
+  const listed = list === undefined || merges ? -1 : equals.indexOf(list)
+  const isUnsorted = listed >= 0 && (access.tableLayout !== undefined || columns.some(isCollated))
+  const isFixed = (column: number): boolean => column < equals.length && column !== listed
+  const direction = order && !isUnsorted ? directionFor(request, index, isFixed, order) : undefined
   // Entries are sorted in groups, of at least those that are equal up to the collated column.
   const collated =
     direction === undefined ? -1 : columns.findIndex((column, i) => i >= equals.length && isCollated(column))
@@ -187,7 +192,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   }
 }
 
-/** Whether a live query's page may come from a merge of the list's ranges, instead of a sort of all their rows in each run. */
+/** Whether a page may come from a merge of the list's ranges, instead of a sort of all their rows. */
 function canMerge(
   index: IndexAccess,
   { rel, access, order }: IndexRequest,
@@ -195,7 +200,7 @@ function canMerge(
   list: Bound,
 ): boolean {
   const { columns, unique } = index.info
-  if (rel.scope.builder.context.reads === undefined || order?.scope.query.limit === undefined) return false
+  if (order?.goal === undefined || order.keys.length === 0) return false
   if (access.tableLayout !== undefined || columns.some(isCollated)) return false
   if (listLength(list.condition.scope, list.value) > knobs.maxMergedRanges) return false
   // The keys of a unique index do not end with the row's key.
@@ -269,27 +274,29 @@ function makeRange(search: Search, tailOf: (bound: Bound) => TailPart[]): IndexR
   }
 }
 
-/** Which way to read the index for the order, when so many of its columns are fixed; undefined: neither gives it. */
+/** Which way to read the index for the order, given the columns that have one value; undefined: neither gives it. */
 function directionFor(
-  rel: Rel,
-  { primary, descriptor }: TableAccess,
+  { rel, access: { primary, descriptor }, conditions }: IndexRequest,
   index: IndexAccess,
-  fixed: number,
+  isFixed: (column: number) => boolean,
   { scope, keys }: Order,
 ): 'forward' | 'reverse' | undefined {
   // Entries that are equal stand in the order of their rows' keys.
   const columns = [...keysOf(index), ...(primary === undefined || primary === index ? [] : primary.info.columns)]
+  const hasNulls = (key: KeyColumn): boolean =>
+    !descriptor.columns[key.column - 1]?.notNull &&
+    !conditions.some((c) => strictOperands(c.scope, c.expr).some((e) => matchesKey(rel, c.scope, e, key)))
   let direction: 'forward' | 'reverse' | undefined
-  let at = fixed
+  let at = 0
   for (const wanted of keys) {
     const isWanted = (key: KeyColumn) => sortsAs(rel, scope, wanted.expr, key)
     // A column that is fixed, or was sorted by, may stand anywhere in the order.
-    if (columns.slice(0, at).some(isWanted)) continue
+    if (columns.some((key, i) => (i < at || isFixed(i)) && isWanted(key))) continue
+    while (isFixed(at)) at++
     const column = columns[at++]
     if (column === undefined || !isWanted(column)) return undefined
     const same = column.descending === wanted.descending
-    const hasNulls = !descriptor.columns[column.column - 1]?.notNull
-    if (hasNulls && same !== (column.nullsFirst === wanted.nullsFirst)) return undefined
+    if (same !== (column.nullsFirst === wanted.nullsFirst) && hasNulls(column)) return undefined
     if (direction === (same ? 'reverse' : 'forward')) return undefined
     direction = same ? 'forward' : 'reverse'
   }

@@ -37,7 +37,7 @@ import { complete } from '../../execute/user-calls.ts'
 import type { AggregateCode, FunctionCode } from '../../functions/function.ts'
 import { requireNoEscapes } from '../../parse/backslashes.ts'
 import { type Node, parse } from '../../parse/parser.ts'
-import type { Aggregate, EntryColumn, Expr, Func, Query, Target, WindowCall } from '../../query.ts'
+import type { Aggregate, EntryColumn, Expr, Func, Query, SetReturning, Target, WindowCall } from '../../query.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { recordOid, unknownOid, voidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -441,12 +441,12 @@ function noteRights({ builder }: PlanScope, f: FunctionDescriptor): void {
 }
 
 /** The function as it is called: for anyelement and the like it has the types of the arguments. */
-function asCalled({ builder }: PlanScope, f: FunctionDescriptor, argTypes: readonly number[]): FunctionDescriptor {
+function asCalled(context: BindContext, f: FunctionDescriptor, argTypes: readonly number[]): FunctionDescriptor {
   const inputs = f.args.filter((a) => a.mode !== 'o' && a.mode !== 't')
   if (inputs.length !== argTypes.length || !inputs.some((a) => isPolymorphic(a.type))) return f
   const declared = f.args.map((a) => a.type)
   const actual = f.args.map((a) => argTypes[inputs.indexOf(a)] ?? unknownOid)
-  const settled = settlePolymorphic(builder.context, declared, actual, f.result)
+  const settled = settlePolymorphic(context, declared, actual, f.result)
   if (settled === undefined) return f
   return { ...f, args: f.args.map((a, i) => ({ ...a, type: settled.args[i] })), result: settled.result }
 }
@@ -458,7 +458,7 @@ export function bodyExpression(scope: PlanScope, declared: FunctionDescriptor, c
   requireExecute(context.names.rights, declared)
   scope.builder.calls.inlined++
   const f = asCalled(
-    scope,
+    context,
     declared,
     call.args.map((arg) => arg.type),
   )
@@ -469,12 +469,22 @@ export function bodyExpression(scope: PlanScope, declared: FunctionDescriptor, c
 }
 
 /** Returns the body of a set-returning SQL function that is one SELECT without effects, and runs on its caller's terms. */
-export function tableFunctionBody(context: BindContext, func: number): Query | undefined {
+export function tableFunctionBody(context: BindContext, { func, args }: SetReturning): Query | undefined {
   const { catalog, rights } = context.names
   const f = catalog.function(func)
   // A live query follows what a routine reads at run time.
   if (f?.language !== 'sql' || f.volatility === 'v' || f.strict || termsOf(f) || context.reads) return undefined
-  const query = [f.result, ...f.args.map(({ type }) => type)].some(isPolymorphic) ? undefined : onlyQuery(context, f)
+  const query =
+    inputsOf(f).length === args.length
+      ? onlyQuery(
+          context,
+          asCalled(
+            context,
+            f,
+            args.map(({ type }) => type),
+          ),
+        )
+      : undefined
   if (query === undefined || lockList(query, catalog).locks.some(({ mode }) => mode !== accessShare)) return undefined
   return unlessDbError(() => {
     checkRights(rights, query)
@@ -519,7 +529,7 @@ export function compileRoutine(
   noteRoutine(scope, f)
   requireExecute(scope.builder.context.names.rights, f)
   noteRights(scope, f)
-  return onTerms(f, scalarCode(scope, asCalled(scope, f, argTypes), columns))
+  return onTerms(f, scalarCode(scope, asCalled(scope.builder.context, f, argTypes), columns))
 }
 
 function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly OutputType[] | undefined): FunctionCode {
@@ -592,7 +602,7 @@ export function setRoutine(
   noteRoutine(scope, f)
   requireExecute(scope.builder.context.names.rights, f)
   noteRights(scope, f)
-  return onTerms(f, setCode(scope, asCalled(scope, f, argTypes), columns))
+  return onTerms(f, setCode(scope, asCalled(scope.builder.context, f, argTypes), columns))
 }
 
 function setCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly OutputType[] | undefined): FunctionCode {

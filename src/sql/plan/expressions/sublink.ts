@@ -12,6 +12,7 @@
 
 import { DbError, END, ROW } from '../../../base/index.ts'
 import { deferred } from '../../../transaction/index.ts'
+import { bounded } from '../../bind/effort.ts'
 import { type Eval, type Execution, type Operator, suspended } from '../../execute/execution.ts'
 import { isDry, requireRealRun } from '../../execute/speculation.ts'
 import { KeySet } from '../../execute/vector/key-set.ts'
@@ -24,6 +25,7 @@ import type { Type, Value } from '../../types/type.ts'
 import { rowBytes, valueBytes } from '../../types/value-bytes.ts'
 import { isCorrelated, runCounters } from '../correlation.ts'
 import { planSubquery } from '../modify/write-subquery.ts'
+import { prepareQuery } from '../plan-query.ts'
 import type { PlanBuilder, PlanScope, SublinkCode } from '../scope.ts'
 import { withoutTargets } from '../unread-columns.ts'
 import { equalityType } from './collation.ts'
@@ -101,7 +103,12 @@ class SubPlan {
 
 function planSub(scope: PlanScope, expr: SubLink, uses: Set<number>): Planned & { plan: SubPlan } {
   const query = expr.link === 'exists' ? withoutTargets(expr.query) : expr.query
-  const planned = scope.builder.recording(uses, () => planSubquery(scope, query))
+  // EXISTS takes one row, which a join finds sooner by lookups.
+  const taken = expr.link === 'exists' && query.entries.length > 1 ? 1 : undefined
+  const build = () => prepareQuery(scope.builder, query, scope, undefined, taken).build()
+  const planned = scope.builder.recording(uses, () =>
+    planSubquery(scope, query, undefined, () => bounded(scope.builder.context, build)),
+  )
   const correlated = isCorrelated(scope, expr.query)
   scope.builder.complete(planned.operator, planned.outputs)
   const plan = new SubPlan(planned.operator, correlated, expr.link)

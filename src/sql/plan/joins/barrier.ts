@@ -55,7 +55,7 @@ export function isDiscreet(scope: PlanScope, e: Expr, hidden: ReadonlySet<Rel>):
 
 const quiet = new Set(['and', 'or', 'not', 'isnull', 'booltest', 'case', 'coalesce', 'collate'])
 
-const widenings = /^(int48|int28|i2toi4)$/
+const leakproofFunctions = /^(int48|int28|i2toi4|text_starts_with)$/
 
 /** Whether it is a comparison of a built-in B-tree family, or the negation of one. */
 function isComparison(operator = 0): boolean {
@@ -67,7 +67,7 @@ function isQuiet(scope: PlanScope, e: Expr): boolean {
   if (e.kind === 'func' && e.operator === undefined)
     return (
       e.func === rowCtid ||
-      (e.func < firstUserOid && widenings.test(functionRow(scope.builder.context, e.func)!.source))
+      (e.func < firstUserOid && leakproofFunctions.test(functionRow(scope.builder.context, e.func)!.source))
     )
   if (e.kind === 'func' || e.kind === 'anyall') return isComparison(e.operator)
   if (e.kind === 'rowcompare') return e.operators.every((operator) => isComparison(operator))

@@ -80,7 +80,7 @@ export function emptyProblem(semi?: SemiJoin[]): Problem {
 export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undefined): void {
   for (const written of conjuncts(where)) {
     const expr = membershipList(scope, written)?.expr ?? written
-    const c = condition(scope, expr)
+    const c = withUnmatchedRows(condition(scope, expr))
     const join = c.hasSublink ? problem.semi && extractSemiJoins(scope, expr) : undefined
     const lookup = c.hasSublink ? problem.semi && listLookup(scope, expr) : undefined
     // IN reads all of its subquery anyway.
@@ -89,6 +89,13 @@ export function addWhere(problem: Problem, scope: PlanScope, where: Expr | undef
     else problem.conditions.push(isListed ? lookup : c)
     if (c.hasSublink && problem.semi && !isListed) problem.alternatives.push(alternative(c, join, lookup))
   }
+}
+
+/** IS NULL above an outer join also keeps the rows without a match, of which the column's statistics know nothing. */
+function withUnmatchedRows(c: Condition): Condition {
+  const [rel] = c.rels
+  const unmatched = c.expr.kind === 'isnull' && !c.expr.negated ? rel?.unmatchedShare?.() : undefined
+  return unmatched === undefined ? c : { ...c, selectivity: unmatched + (1 - unmatched) * selectivity(c) }
 }
 
 /** Adds a FROM tree to the problem. `nullable`: under the null-extended side of an outer join. */

@@ -73,6 +73,11 @@ export function addLeftJoin(problem: Problem, left: Side, right: Side, on: reado
       paths.push(...joinWays('right', once, input, rels, needs, joining, rows))
     return cheapest(paths)
   }
+  const unmatchedShare = (): number => {
+    const { once, selectivity } = getOrInsert(ways, 0, () => prepare(new Set()))
+    return once === undefined ? 0.5 : Math.max(0.02, 1 - once.rows * selectivity)
+  }
+  for (const rel of rels) rel.unmatchedShare = unmatchedShare
   problem.items.push({ rels, needs, builder, paths: () => [], joinTo })
 }
 

@@ -117,6 +117,8 @@ function isCheap(c: Condition): boolean {
 
 /** A column compared with a sub-query's one value, or list: it is computed once, and an index may serve. */
 function isLookup({ scope, expr, rels }: Condition): boolean {
+  if (rels.size === 1 && expr.kind === 'rowcompare')
+    return !expr.left.some(containsSublink) && expr.right.every((value) => relsOf(scope, value).size === 0)
   if (rels.size !== 1 || (expr.kind !== 'func' && expr.kind !== 'anyall')) return false
   const sides = expr.kind === 'func' ? expr.args : [expr.left, expr.right]
   if (expr.operator === undefined || sides.length !== 2) return false

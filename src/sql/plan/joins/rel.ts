@@ -21,6 +21,8 @@ export class Rel {
   readonly needs = new Set<Rel>()
   /** The same in each plan of the statement (cost/observed-rows.ts). */
   signature = 0
+  /** On the nullable side of a LEFT JOIN that is in the problem: estimates the share of the rows without a match. */
+  unmatchedShare: (() => number) | undefined = undefined
   /** In a live query: conditions on this table alone that are tested after the joins. */
   laterConditions: readonly Condition[] = []
 

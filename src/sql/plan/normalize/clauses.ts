@@ -41,18 +41,32 @@ export function dropUnusedWindows(_scope: PlanScope, query: Query): Query | unde
   return hasEffects || exprs.some((e) => contains(e, 'window')) ? undefined : { ...query, windows: [] }
 }
 
+/** Returns a test of whether WHERE leaves an expression only one value. */
+function constantTest(scope: PlanScope, { where }: Query): (e: Expr) => boolean {
+  const equated = conjuncts(where).flatMap((part) => equatedSides(scope, part))
+  return (e) => equated.some(([a, b]) => sameExpr(a, uncast(e)) && !usesLevel(b, 0) && !acts(scope, b))
+}
+
+/** `WHERE a = $1` leaves `PARTITION BY a` one partition, so the window needs only its ORDER BY. */
+export function simplifyPartitionKeys(scope: PlanScope, query: Query): Query | undefined {
+  if (query.windows.length === 0 || query.groupingSets !== undefined || query.hasSrf) return undefined
+  const isConstant = constantTest(scope, query)
+  if (!query.windows.some(({ partitionBy }) => partitionBy.some(isConstant))) return undefined
+  const windows = query.windows.map((w) => ({ ...w, partitionBy: w.partitionBy.filter((key) => !isConstant(key)) }))
+  return { ...query, windows }
+}
+
 /** `WHERE a = $1 ORDER BY a, CASE WHEN $2 THEN b END` sorts by `b` or not at all, which an index may serve. */
 export function simplifySortKeys(scope: PlanScope, query: Query): Query | undefined {
   // Grouping, DISTINCT and ties refer to the keys as they were written.
   if (query.orderBy.length === 0 || isGrouped(query) || query.distinct !== undefined || query.withTies || query.hasSrf)
     return undefined
-  const isConstant = (e: Expr): boolean => !usesLevel(e, 0) && !acts(scope, e) && !contains(e, 'window')
-  const equated = conjuncts(query.where).flatMap((part) => equatedSides(scope, part))
+  const isConstant = constantTest(scope, query)
   const orderBy = query.orderBy.flatMap((key) => {
     const isPlain = key.expr.kind === 'var'
     if (!isPlain && acts(scope, key.expr)) return key
     const expr = (isPlain ? undefined : dropDecidedBranches(scope, key.expr)) ?? key.expr
-    if (isFixed(scope, expr) || equated.some(([a, b]) => sameExpr(a, uncast(expr)) && isConstant(b))) return []
+    if (isFixed(scope, expr) || isConstant(expr)) return []
     return expr === key.expr ? key : { ...key, expr }
   })
   const isSame = orderBy.length === query.orderBy.length && orderBy.every((key, i) => key === query.orderBy[i])

@@ -3,12 +3,12 @@
  * These rules may treat NULL as false, so they apply only to a whole condition and to the operands of its ANDs and ORs.
  */
 import { knobs, probe } from '../../../base/index.ts'
-import { deriveAll } from '../../bind/collation.ts'
-import { conjuncts, exprKey, mapChildren, raise, usesLevel } from '../../bind/scope.ts'
+import { deriveAll, outputsOf } from '../../bind/collation.ts'
+import { conjuncts, exprKey, mapChildren, queryUsesLevel, raise, sameExpr, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
 import { type OperatorRow, operatorByOid } from '../../functions/catalog-rows.ts'
-import type { BoolExpr, Expr, RowCompare } from '../../query.ts'
-import { boolOid } from '../../types/oids.ts'
+import type { BoolExpr, Expr, RowCompare, SubLink } from '../../query.ts'
+import { boolOid, recordOid } from '../../types/oids.ts'
 import { typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { isOneExpression } from '../expressions/routine.ts'
@@ -18,6 +18,7 @@ import { isJoinable } from '../joins/semi-join.ts'
 import { decide } from '../parameter-values.ts'
 import type { PlanScope } from '../scope.ts'
 import { dropDecidedBranches } from './branches.ts'
+import { equatedSides } from './operands.ts'
 import { type Rule, rewrite } from './rule.ts'
 
 export const conditionRules: readonly Rule<Expr>[] = [
@@ -25,10 +26,12 @@ export const conditionRules: readonly Rule<Expr>[] = [
   dropTruthTest,
   allToAny,
   valuesToList,
+  splitRowSubquery,
   notDistinctToEqual,
   liftOuterConditions,
   dropDecidedArms,
   factorOr,
+  orToList,
   (scope, e) => (e.kind === 'and' || e.kind === 'or' ? undefined : dropDecidedBranches(scope, e)),
 ]
 
@@ -121,25 +124,58 @@ function valuesToList(scope: PlanScope, e: Expr): Expr | undefined {
   const isValues = entry?.kind === 'values' && query.from.length === 1 && output.kind === 'var' && output.up === 0
   if (!isOneExpression(isValues ? { ...query, entries: [] } : query) || query.entries.length > 1) return undefined
   const items = isValues ? entry.rows.map((row) => row[output.column - 1]) : [output]
-  const type = typeOf(scope, output.type)
-  if (
-    type.array === 0 ||
-    type.category === 'A' ||
-    !items.every((item) => item.type === type.oid && isFixed(scope, item))
+  return items[0].type === output.type ? anyOf(scope, e.left![0], e.operators![0], items) : undefined
+}
+
+/** `a = 1 OR a = $1` becomes `a = ANY (ARRAY[1, $1])`, which is one search of an index, in its order. */
+function orToList(scope: PlanScope, e: Expr): Expr | undefined {
+  const [first] = e.kind === 'or' && knobs.orRewrites ? e.args : []
+  if (e.kind !== 'or' || first?.kind !== 'func' || equatedSides(scope, first).length === 0) return undefined
+  const [left] = first.args
+  const items = e.args.flatMap((arm) =>
+    arm.kind === 'func' && arm.operator === first.operator && sameExpr(arm.args[0], left) ? arm.args[1] : [],
   )
-    return undefined
+  return items.length === e.args.length && !acts(scope, left) ? anyOf(scope, left, first.operator!, items) : undefined
+}
+
+/** Returns `left operator ANY (ARRAY[items])` if the items are fixed values of one type. */
+function anyOf(scope: PlanScope, left: Expr, operator: number, items: readonly Expr[]): Expr | undefined {
+  const { oid, array, category } = typeOf(scope, items[0].type)
+  const func = operatorByOid(operator)?.code
+  if (func === undefined || array === 0 || category === 'A' || category === 'P') return undefined
+  if (!items.every((item) => item.type === oid && isFixed(scope, item))) return undefined
   if (deriveAll(scope.builder.context, scope, items).strength !== 'default') return undefined
-  const right: Expr = { kind: 'array', element: type.oid, items, nested: false, type: type.array, typmod: -1 }
-  const [[left], [func], [operator]] = [e.left!, e.funcs!, e.operators!]
+  const right: Expr = { kind: 'array', element: oid, items, nested: false, type: array, typmod: -1 }
   return { kind: 'anyall', any: true, func, operator, left, right, type: boolOid, typmod: -1 }
+}
+
+/** `(a, b) > (SELECT x, y …)` compares with the fields of one scalar subquery, which an index can be searched by. */
+function splitRowSubquery(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'sublink' || e.link !== 'row' || e.test === '<>' || queryUsesLevel(e.query, 1)) return undefined
+  const { query, left, funcs, operators, test } = e as Required<SubLink>
+  if (query.distinct || query.setOperation || query.hasSrf || acts(scope, e)) return undefined
+  if (operators.some((operator) => operatorByOid(operator) === undefined)) return undefined
+  const items = outputsOf(query).map(({ expr }) => expr)
+  const targets = [{ expr: { kind: 'row' as const, items, type: recordOid, typmod: -1 }, name: 'row', junk: false }]
+  const arg: Expr = { kind: 'sublink', link: 'scalar', query: { ...query, targets }, type: recordOid, typmod: -1 }
+  const right = items.map(
+    ({ type, typmod }, field): Expr => ({ kind: 'field', arg, field, name: `f${field + 1}`, type, typmod }),
+  )
+  const result = { type: boolOid, typmod: -1 }
+  if (test !== '=') return { kind: 'rowcompare', test, funcs, operators, left, right, ...result }
+  return conjunction(
+    left.map((own, i) => ({ kind: 'func', func: funcs[i], operator: operators[i], args: [own, right[i]], ...result })),
+  )
 }
 
 /** `c IS TRUE`, `c = true`, `coalesce(c, false)` and `CASE WHEN c THEN true END` become `c`. An index may hold such a test of a column. */
 function dropTruthTest(_scope: PlanScope, e: Expr): Expr | undefined {
   const [tested, value] = truthTest(e) ?? []
-  if (tested === undefined || tested.kind === 'var' || tested.type !== boolOid) return undefined
+  if (tested?.type !== boolOid || (tested.kind === 'var' && !isUnequal(e))) return undefined
   return value ? tested : not(tested)
 }
+
+const isUnequal = (e: Expr): boolean => e.kind === 'func' && operatorByOid(e.operator ?? 0)?.name === '<>'
 
 /** Returns the operand, and the value that it must have. */
 function truthTest(e: Expr): readonly [Expr, boolean] | undefined {

@@ -18,19 +18,23 @@ import { type PlanScope, refersOut } from '../scope.ts'
 
 export function minMaxByOrder(scope: PlanScope, query: Query): Query | undefined {
   if (!knobs.minMaxByIndex) return undefined
-  if (!query.hasAggregates || query.groupBy.length > 0 || query.groupingSets || query.having) return undefined
-  if (query.windows.length > 0 || query.distinct || query.hasSrf || scope.builder.partialQueries.has(scope.written))
-    return undefined
+  if (!query.hasAggregates || query.groupBy.length > 0 || query.groupingSets) return undefined
+  if (query.windows.length > 0 || query.hasSrf || scope.builder.partialQueries.has(scope.written)) return undefined
   if (query.from.length !== 1 || query.from[0].kind !== 'entry' || query.ctes.some((cte) => cte.query.modify))
     return undefined
   const aggregates = new Map<string, Aggregate>()
   const isPlain = (e: Expr): boolean => {
-    if (e.kind !== 'agg') return e.kind !== 'sublink' && everyChild(e, isPlain)
+    if (e.kind !== 'agg') return (e.kind !== 'sublink' || !queryUsesLevel(e.query, 1)) && everyChild(e, isPlain)
     aggregates.set(exprKey(e), e)
     return isMinOrMax(scope, e)
   }
   const exprs = [...query.targets, ...query.orderBy].map(({ expr }) => expr)
-  if (![...exprs, query.limit, query.offset].every((e) => e === undefined || isPlain(e))) return undefined
+  if (
+    ![...exprs, ...(query.distinct ?? []), query.having, query.limit, query.offset].every(
+      (e) => e === undefined || isPlain(e),
+    )
+  )
+    return undefined
   if (aggregates.size === 0 || hasVolatile(scope, query)) return undefined
   const replaced = new Map<string, Expr>()
   for (const [key, call] of aggregates) {
@@ -41,7 +45,13 @@ export function minMaxByOrder(scope: PlanScope, query: Query): Query | undefined
   const map = (e: Expr): Expr => (e.kind === 'agg' ? replaced.get(exprKey(e))! : mapChildren(e, map))
   probe('minMaxByIndex')
   const targets = query.targets.map((target) => ({ ...target, expr: map(target.expr) }))
-  return { ...emptyQuery(), targets, limit: query.limit, offset: query.offset }
+  return {
+    ...emptyQuery(),
+    targets,
+    where: query.having && map(query.having),
+    limit: query.limit,
+    offset: query.offset,
+  }
 }
 
 function isMinOrMax(scope: PlanScope, { func, up, filter, orderBy, args, type }: Aggregate): boolean {

@@ -8,7 +8,7 @@
  */
 import type { FromNode, Query } from '../../query.ts'
 import type { PlanScope } from '../scope.ts'
-import { dropUnusedWindows, moveHavingToWhere, simplifySortKeys } from './clauses.ts'
+import { dropUnusedWindows, moveHavingToWhere, simplifyPartitionKeys, simplifySortKeys } from './clauses.ts'
 import { normalCondition } from './conditions.ts'
 import { minMaxByOrder } from './min-max.ts'
 import { reduceOuterJoins, removeUnusedJoins } from './outer-joins.ts'
@@ -22,6 +22,7 @@ export const queryRules: readonly Rule<Query>[] = [
   dropUnusedWindows,
   reduceOuterJoins,
   removeUnusedJoins,
+  simplifyPartitionKeys,
   simplifySortKeys,
   minMaxByOrder,
 ]

@@ -1,6 +1,6 @@
 /** The properties of comparisons that rules check before they move one, or draw a conclusion from it. */
 import { deriveAll } from '../../bind/collation.ts'
-import { everyChild } from '../../bind/scope.ts'
+import { everyChild, queryUsesLevel } from '../../bind/scope.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Expr } from '../../query.ts'
 import * as oids from '../../types/oids.ts'
@@ -51,7 +51,7 @@ export function keepsGroups(scope: PlanScope, condition: Expr, isKey: (e: Expr) 
       return hasOneForm && foldingOf(scope, [e]) === undefined
     }
     if (e.kind === 'var' || e.kind === 'agg' || e.kind === 'grouping') return e.up > 0
-    if (e.kind === 'sublink' || e.kind === 'window' || e.kind === 'srf') return false
+    if (e.kind === 'window' || e.kind === 'srf' || (e.kind === 'sublink' && queryUsesLevel(e.query, 1))) return false
     const comparesValues =
       e.kind === 'isnull' ||
       ((e.kind === 'func' || e.kind === 'anyall') && familiesOf(e.operator ?? 0).some(({ method }) => method === 403))

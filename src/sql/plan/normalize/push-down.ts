@@ -13,6 +13,7 @@ import { conjuncts, mapChildren, repeated, sameExpr, someChild } from '../../bin
 import { conjunction } from '../../bind/view-target.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Query, SetOperation, SortItem, Var } from '../../query.ts'
+import { firstUserOid } from '../../types/oids.ts'
 import { rankingKind } from '../clauses/window-plan.ts'
 import { acts } from '../expressions/volatility.ts'
 import { containsSublink, getRel, type Rel, relsOf } from '../joins/rel.ts'
@@ -22,7 +23,7 @@ import { PlanScope } from '../scope.ts'
 import { viewQuery } from '../view.ts'
 import { isGrouped } from './clauses.ts'
 import { collatesAlike, keepsGroups, uncast } from './operands.ts'
-import { tableCall } from './table-functions.ts'
+import { inlinableBody } from './table-functions.ts'
 
 /** The entry whose columns are a subquery's outputs. */
 export type Outputs = Pick<Rel, 'scope' | 'entry'>
@@ -79,7 +80,7 @@ function isStored(scope: PlanScope, output: Expr): boolean {
   const entry = scope.entry(column.entry)
   const owner = entry.kind === 'cte' ? scope.outer(entry.up) : scope
   const cte = entry.kind === 'cte' ? owner.query.ctes.find(({ name }) => name === entry.name) : undefined
-  const body = scope.builder.functionBodies.get(tableCall(entry)?.func ?? 0)
+  const body = inlinableBody(scope, entry)
   const stored = entry.kind === 'relation' ? viewQuery(scope, entry.relation) : (cte?.query ?? body)
   const query = entry.kind === 'subquery' ? entry.query : stored
   // Only a subquery that is merged into this one computes its outputs here. The branches of a set operation are asked in turn.
@@ -144,7 +145,13 @@ export function rankBound(
   const isUpper = familiesOf(operator ?? 0).some(({ method, strategy }) => method === 403 && strategy <= equal)
   if (side < 0 || !isUpper || !isOutput(rank) || !isInteger(bound.type) || readsOutput(bound)) return undefined
   const call = outputsOf(query)[rank.column - 1].expr
-  return call.kind === 'window' && rankingKind(scope, call) >= 0 ? { rank, bound } : undefined
+  if (call.kind !== 'window') return undefined
+  const counts =
+    call.star &&
+    window.frame.start.kind === 'unbounded preceding' &&
+    window.frame.exclude === 'none' &&
+    call.func < firstUserOid
+  return counts || rankingKind(scope, call) >= 0 ? { rank, bound } : undefined
 }
 
 /** Returns the subquery sorted by keys over its outputs: itself if it has that order, and undefined if it cannot take it. */

@@ -21,6 +21,16 @@ export function tableCall(entry: Entry): SetReturning | undefined {
   return call.kind === 'srf' ? call : undefined
 }
 
+/** A polymorphic function has a body for each list of argument types. */
+export function signatureOf({ func, args }: SetReturning): string {
+  return `${func} ${args.map(({ type }) => type)}`
+}
+
+export function inlinableBody({ builder }: PlanScope, entry: Entry): Query | undefined {
+  const call = tableCall(entry)
+  return call && builder.functionBodies.get(signatureOf(call))
+}
+
 /** `FROM f(x)` becomes `FROM LATERAL (the body of f)`. */
 export function inlineTableFunctions(scope: PlanScope, query: Query): Query | undefined {
   if (scope.builder.functionBodies.size === 0) return undefined
@@ -33,13 +43,13 @@ export function inlineTableFunctions(scope: PlanScope, query: Query): Query | un
 
 function inlinedEntry(scope: PlanScope, index: number, entry: Entry): Entry | undefined {
   const { builder } = scope
-  const call = tableCall(entry)
-  const body = call && builder.functionBodies.get(call.func)
+  const body = inlinableBody(scope, entry)
   if (body === undefined || !knobs.inlinedFunctions) return undefined
-  const { args, func } = call!
+  const { args, func } = tableCall(entry)!
   if (args.some((arg) => containsSublink(arg) || acts(scope, arg)) || ownCollationOf(scope, args)) return undefined
-  // A locking clause does not reach into a function, and a whole row has the function's type.
-  if (scope.query.marks.length > 0 || columnsRead(scope.query)[index].has(0)) return undefined
+  // A locking clause does not reach into a function. The whole row of a scalar function is no record.
+  if (scope.query.marks.length > 0 || (entry.columns.length === 1 && columnsRead(scope.query)[index].has(0)))
+    return undefined
   const query = mapTree(body, (node, depth) => {
     const e = node as Expr
     return e.kind === 'param' ? raise(repeated(args[e.number - 1]), depth) : e

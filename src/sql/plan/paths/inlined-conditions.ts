@@ -5,7 +5,7 @@
  *   normal(email) = $1   implies   lower(email) = $1
  */
 import { knobs, probe } from '../../../base/index.ts'
-import { conjuncts, mapChildren, repeated } from '../../bind/scope.ts'
+import { columnNumber, conjuncts, mapChildren, repeated } from '../../bind/scope.ts'
 import type { Expr } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import { inlinable } from '../expressions/inline.ts'
@@ -48,11 +48,19 @@ function impliedBy({ scope, expr }: Condition): Condition[] {
     .filter((c) => !c.volatile)
 }
 
+/** Turns a field of a table's whole row into the column. */
+function asColumn(scope: PlanScope, e: Expr): Expr {
+  if (e.kind !== 'field' || e.arg.kind !== 'var' || e.arg.column !== 0) return e
+  const entry = scope.outer(e.arg.up).entry(e.arg.entry)
+  const column = entry.kind === 'relation' && !entry.columnAliases ? columnNumber(entry, e.name) : 0
+  return column > 0 ? { ...e.arg, column, type: e.type, typmod: e.typmod } : e
+}
+
 /** The body of a function, with the call's arguments in the place of its parameters. */
 function bodyOf(scope: PlanScope, call: Expr, functions: readonly number[]): Expr | undefined {
   if (call.kind !== 'func') return undefined
   const body = inlinable(scope, call, functions)?.expr
   const substituted = (e: Expr): Expr =>
-    e.kind === 'param' ? repeated(call.args[e.number - 1]) : mapChildren(e, substituted)
+    e.kind === 'param' ? repeated(call.args[e.number - 1]) : asColumn(scope, mapChildren(e, substituted))
   return body && substituted(body)
 }

@@ -540,9 +540,9 @@ test('set-returning calls over batches agree with those over rows', async () => 
 })
 
 test('a window raises the error of a row only if that row is asked for', async () => {
-  const from = 'over (partition by g / 10 order by g) from generate_series(1, 900) g'
+  const from = 'over (partition by g / 10 order by g rows unbounded preceding) from generate_series(1, 900) g'
   for (const [call, error] of [
-    ['sum(1 / (505 - g))', /^division_by_zero/],
+    ['sum(1 / (500 - g))', /^division_by_zero/],
     ['nth_value(g, 500 - g)', /^invalid_argument_for_nth_value_function/],
   ] as const) {
     assert.match(await answer(db, `select ${call} ${from} limit 499`, 0), /^\[\[/)
@@ -598,6 +598,10 @@ test('a LIMIT ends an endless recursion whose filter passes only its first rows'
   const endless = 'with recursive r(n) as (select 1 union all select n + 1 from r)'
   for (const sql of [
     'select row_number() over () from r where n < 5 limit 3',
+    'select count(*) over (rows unbounded preceding) from r where n < 5 limit 3',
+    'select max(n - 2) over (rows between 1 preceding and 2 following) from r limit 3',
+    'select lead(n, 5000) over () - 5000 from r limit 3',
+    'select n * first_value(n) over () + coalesce(lag(0) over (), 0) from r limit 3',
     'select n from r where n < 5 and n in (select id from t union select generate_series(1, 9)) limit 3',
   ])
     assert.equal(await answer(db, `${endless} ${sql}`, 0), '[["1"],["2"],["3"]]', sql)

@@ -93,15 +93,16 @@ export interface PartialAggregate<S = any> {
   merge(state: S, saved: any, plain: TypeContext): S
 }
 
-/** A partition as a window function sees it. Rows are numbered from 0 in the window's order. */
+/** A partition as a window function sees it. Rows are numbered from 0 in the window's order. A member may throw until further rows are read, and the call is then repeated. */
 export interface WindowPartition {
   readonly rows: number
+  has(row: number): boolean
   /** The current row. */
   readonly current: number
   /** The first row and the row after the last one that are peers of the current row. */
   readonly peersStart: number
   readonly peersEnd: number
-  /** How many rows the current frame has, and its n-th one (from 0) as a row of the partition. */
+  /** How many rows the current frame has, and its n-th one (from 0) as a row of the partition, or a negative number. */
   readonly frameRows: number
   frameRow(n: number): number
   /** The value of argument `index` at a row of the partition. */

@@ -26,7 +26,7 @@ export const turn = Symbol('turn')
 
 /** It is asked for its value at each row in turn. */
 export interface Call {
-  /** Throws `notHere` and `turn`, and goes on where it was when asked again. */
+  /** Throws `notHere`, `incomplete` and `turn`, and goes on where it was when asked again. */
   compute(x: Execution, row: number): Value
   /** What its state takes, accounted for with the execution. */
   readonly bytes: number
@@ -34,7 +34,6 @@ export interface Call {
 
 export class PartitionCall implements Call, WindowPartition {
   readonly bytes = 0
-  rows = 0
   current = 0
   readonly #call: WindowFunction
   readonly #argsAt: number
@@ -50,6 +49,12 @@ export class PartitionCall implements Call, WindowPartition {
     this.#argsAt = argsAt
     this.#kept = rows
     this.#frames = frames
+  }
+  get rows(): number {
+    return this.#frames.clamp(this.#frames.limit + 1) - this.#first
+  }
+  has(row: number): boolean {
+    return row >= 0 && this.#frames.clamp(this.#first + row + 1) > this.#first + row
   }
   get peersStart(): number {
     return this.#frames.peersStart(this.#first + this.current) - this.#first
@@ -68,11 +73,10 @@ export class PartitionCall implements Call, WindowPartition {
   }
   compute(x: Execution, row: number): Value {
     this.#x = x
-    const { first, limit } = this.#frames
+    const { first } = this.#frames
     if (first !== this.#first) {
       this.#state = this.#call.window!.init(this.#call.site, x.types)
       this.#first = first
-      this.rows = limit - first
     }
     this.current = row - first
     return this.#call.window!.value(this, this.#state)

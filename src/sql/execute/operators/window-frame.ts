@@ -11,6 +11,9 @@ import type { Eval, Execution } from '../execution.ts'
 import type { KeptRows } from './row-store.ts'
 import type { SortKey } from './sort-order.ts'
 
+/** Thrown where a result depends on rows that have not been read yet. */
+export const incomplete = Symbol('incomplete')
+
 /** Groups of rows that are equal in the window's order: where each begins. */
 export class PeerGroups {
   #starts: number[] = []
@@ -30,9 +33,9 @@ export class PeerGroups {
   start(group: number): number {
     return this.#starts[group]
   }
-  /** @param rows the number of kept rows. */
-  end(group: number, rows: number): number {
-    return group + 1 < this.#count ? this.#starts[group + 1] : rows
+  /** @param last the result for the last group */
+  end(group: number, last: number): number {
+    return group + 1 < this.#count ? this.#starts[group + 1] : last
   }
   of(row: number): number {
     const starts = this.#starts
@@ -75,9 +78,11 @@ interface Pointer {
 }
 
 export class Frames {
-  /** The current partition's first row, and the row after its last. */
+  /** The current partition's first row, and the row after its last kept one. */
   first = 0
   limit = 0
+  /** Whether the partition may go on after `limit`. */
+  isOpen = false
   readonly excludes: boolean
   readonly #options: FrameOptions
   readonly #x: Execution
@@ -104,7 +109,13 @@ export class Frames {
     return this.#peers.start(this.#peers.of(row))
   }
   peersEnd(row: number): number {
-    return this.#peers.end(this.#peers.of(row), this.#rows.count)
+    return this.clamp(this.#peers.end(this.#peers.of(row), this.limit + 1))
+  }
+  /** Limits a bound to the partition. Throws `incomplete` if that is not known so far. */
+  clamp(bound: number): number {
+    if (bound <= this.limit) return bound
+    if (this.isOpen) throw incomplete
+    return this.limit
   }
   #offset(e: Eval | undefined, which: string): Value {
     if (e === undefined) return undefined
@@ -116,34 +127,36 @@ export class Frames {
     return value
   }
   start(row: number): number {
-    return this.#bound(row, this.#options.frame.start, true)
+    return this.clamp(this.#bound(row, this.#options.frame.start, true))
   }
   end(row: number): number {
-    return this.#bound(row, this.#options.frame.end, false)
+    return this.clamp(this.#bound(row, this.#options.frame.end, false))
   }
+  /** Returns more than `limit` for a bound that does not lie within the partition's kept rows. */
   #bound(row: number, bound: Frame['start'], isStart: boolean): number {
     const { mode } = this.#options.frame
-    const { first, limit: count } = this
+    const { first } = this
+    const beyond = this.limit + 1
     switch (bound.kind) {
       case 'unbounded preceding':
         return first
       case 'unbounded following':
-        return count
+        return beyond
       case 'current':
         if (mode === 'rows') return isStart ? row : row + 1
-        return isStart ? this.peersStart(row) : this.peersEnd(row)
+        return isStart ? this.peersStart(row) : this.#peers.end(this.#peers.of(row), beyond)
     }
     const offset = isStart ? this.#startOffset : this.#endOffset
     const preceding = bound.kind === 'preceding'
     if (mode === 'rows') {
       const at = preceding ? row - Number(offset) : row + Number(offset)
-      return Math.min(count, Math.max(first, isStart ? at : at + 1))
+      return Math.max(first, isStart ? at : at + 1)
     }
     if (mode === 'groups') {
       const group = this.#peers.of(row) + (preceding ? -Number(offset) : Number(offset))
       const wanted = isStart ? group : group + 1
       if (wanted < 0) return first
-      return wanted >= this.#peers.count ? count : Math.min(count, Math.max(first, this.#peers.start(wanted)))
+      return wanted >= this.#peers.count ? beyond : Math.max(first, this.#peers.start(wanted))
     }
     return this.#rangeBound(row, preceding, offset, isStart)
   }
@@ -170,7 +183,7 @@ export class Frames {
       const inside = inRange(value, base, offset, sub, less, this.#x.types)
       if (isStart ? inside : !inside) break
     }
-    return pointer.at
+    return pointer.at < count ? pointer.at : count + 1
   }
   /** Whether EXCLUDE takes a row out of another one's frame. */
   excluded(row: number, other: number): boolean {
@@ -194,16 +207,14 @@ export class Frames {
     for (let i = from; i < to; i++) if (!this.excluded(row, i)) n++
     return n
   }
-  /** The n-th row of a row's frame. */
+  /** Returns the n-th row of a row's frame, or -1. */
   row(row: number, n: number): number {
     const from = this.start(row)
-    if (!this.excludes) return from + n
-    const to = Math.max(from, this.end(row))
-    let left = n
-    for (let i = from; i < to; i++) {
-      if (this.excluded(row, i)) continue
-      if (left-- === 0) return i
-    }
+    const end = this.#bound(row, this.#options.frame.end, false)
+    const to = Math.min(end, this.limit)
+    if (!this.excludes && from + n < to) return from + n
+    for (let i = from, left = n; this.excludes && i < to; i++) if (!this.excluded(row, i) && left-- === 0) return i
+    this.clamp(end)
     return -1
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Window functions. Input arrives sorted by partition and order keys. Whole partitions are kept, in memory or on disk: one,
- * and those that end in the same batch. They go on in batches with the functions' results.
+ * Window functions. Input arrives sorted by partition and order keys. Partitions are kept in memory or on disk: one, and those
+ * that end in the same batch. A row is returned as soon as its results depend on no unread row, since the input may never end.
  *
  *   kept columns   │ registers read above │ arguments of function 1, its filter │ arguments of function 2, … │
  *
@@ -20,7 +20,7 @@ import { newValues, type Vector, valueVector } from '../vector/vector.ts'
 import { KeptRows, notHere } from './row-store.ts'
 import { type RunKey, SortedInput } from './sorted-input.ts'
 import { type Call, MovingAggregate, PartitionCall, turn, type WindowFunction } from './window-calls.ts'
-import { type FrameOptions, Frames, PeerGroups } from './window-frame.ts'
+import { type FrameOptions, Frames, incomplete, PeerGroups } from './window-frame.ts'
 
 export interface WindowOptions extends FrameOptions {
   readonly partition: readonly RunKey[]
@@ -65,13 +65,14 @@ export class WindowOperator extends SortedInput {
   #starts: number[] = []
   #partition = 0
   #peers = new PeerGroups()
-  /** Set while the kept partitions are being returned. */
   #frames: Frames | undefined
   #calls: Call[] = []
   #arrived: Arrived | undefined
   #leaving: Leaving | undefined
   /** The kept partitions are whole. */
   #whole = false
+  /** Otherwise: the number of kept rows at which their results are tried again. */
+  #retryAt = 1
   #inputEnded = false
   #at = 0
   #returned = 0
@@ -122,16 +123,16 @@ export class WindowOperator extends SortedInput {
     if (this.#leaving === undefined) this.#arena.advance()
     try {
       for (;;) {
-        if (this.#frames !== undefined) {
-          if (this.#at < this.#rows!.count) return this.#emit(x)
-          this.#dropPartitions(x)
+        const count = this.#rows?.count ?? 0
+        if (this.#at < count && (this.#whole || count >= this.#retryAt)) {
+          const step = this.#emit(x)
+          if (step !== END) return step
+          this.#retryAt = 2 * count - this.#at
         }
-        if (!this.#whole) {
-          const step = this.#fill(x)
-          if (step !== END || this.#rows === undefined) return step
-          this.#whole = true
-        }
-        this.#begin(x)
+        if (this.#whole) this.#dropPartitions(x)
+        const step = this.#fill(x)
+        this.#whole = step === END && this.#rows !== undefined
+        if (step !== ROW && !this.#whole) return step
       }
     } catch (thrown) {
       if (thrown === notHere) return this.#wait(x)
@@ -143,30 +144,27 @@ export class WindowOperator extends SortedInput {
     x.blocker = this.#rows
     return WAIT
   }
-  /** Takes in partitions. END: they are whole, or there are none. */
+  /** Takes in rows. Returns END if the kept partitions are whole, or there are none. */
   #fill(x: Execution): Step {
-    const keys = this.options.partition.length
-    while (!this.#inputEnded) {
-      if (this.#arrived === undefined) {
-        const step = this.reader.nextBatch(x)
-        this.#inputEnded = step === END
-        if (step !== ROW) return step
-        const batch = this.reader.batch!
-        const vectors = evaluateAll(x, batch, this.#columns)
-        const count = vectors[0]?.count ?? batch.count
-        this.#arrived = { vectors, equal: this.equalKeys(batch), count, arena: batch.arena, from: 0 }
-      }
-      const { equal, count, from } = this.#arrived
-      // The batch's last partition may go on in the next one.
-      let end = count - 1
-      while (end >= from && equal[end] >= keys) end--
-      if (end === from && this.#rows !== undefined) return END
-      this.#keep(x, this.#arrived, end > from ? end : count)
-      if (end > from) return END
-      this.#arrived = undefined
-      if (this.#rows!.overflows(x)) return this.#wait(x)
+    if (this.#inputEnded) return END
+    if (this.#arrived === undefined) {
+      const step = this.reader.nextBatch(x)
+      this.#inputEnded = step === END
+      if (step !== ROW) return step
+      const batch = this.reader.batch!
+      const vectors = evaluateAll(x, batch, this.#columns)
+      const count = vectors[0]?.count ?? batch.count
+      this.#arrived = { vectors, equal: this.equalKeys(batch), count, arena: batch.arena, from: 0 }
     }
-    return END
+    const { equal, count, from } = this.#arrived
+    // The batch's last partition may go on in the next one.
+    let end = count - 1
+    while (end >= from && equal[end] >= this.options.partition.length) end--
+    if (end === from && this.#rows !== undefined) return END
+    this.#keep(x, this.#arrived, end > from ? end : count)
+    if (end > from) return END
+    this.#arrived = undefined
+    return this.#rows!.overflows(x) ? this.#wait(x) : ROW
   }
   #keep(x: Execution, arrived: Arrived, to: number): void {
     const { vectors, equal, count, arena, from } = arrived
@@ -182,7 +180,7 @@ export class WindowOperator extends SortedInput {
     rows.append(x, part ? vectors.map((vector) => vector.take(part, to - from, arena)) : vectors, to - from, arena)
     arrived.from = to
   }
-  #begin(x: Execution): void {
+  #begin(x: Execution): Frames {
     const rows = this.#rows!
     for (const register of this.options.offsetUses) {
       const column = this.#registers.indexOf(register)
@@ -192,10 +190,13 @@ export class WindowOperator extends SortedInput {
     this.#calls = this.options.functions.map(
       (f, i) => new (f.window === undefined ? MovingAggregate : PartitionCall)(f, this.#argsAt[i], rows, frames),
     )
-    this.#at = this.#partition = 0
-    this.#frames = frames
+    return frames
   }
+  /** Returns END if the next row's results depend on unread rows. */
   #emit(x: Execution): Step {
+    const frames = (this.#frames ??= this.#begin(x))
+    frames.isOpen = !this.#whole
+    frames.limit = this.#starts[this.#partition] ?? this.#rows!.count
     if (this.#leaving === undefined) {
       const most = this.isOrderVisible() ? 1 : batchRows(x, this.rowGoal, this.#returned)
       const batch = this.#rows!.batchAt(x, this.#at, most, this.#registers, this.#arena)
@@ -206,13 +207,14 @@ export class WindowOperator extends SortedInput {
     try {
       this.#compute(x, leaving)
     } catch (error) {
-      if (leaving.row === 0) throw error
-      this.#arena.defer(error)
+      if (error !== incomplete && leaving.row === 0) throw error
+      if (error !== incomplete) this.#arena.defer(error)
     }
+    this.#leaving = undefined
     const { batch, results, row: count } = leaving
+    if (count === 0) return END
     const vectors = results.map((values) => valueVector(count < batch.count ? values.slice(0, count) : values))
     this.batch = batch.slice(0, count).with(this.#outputs, vectors)
-    this.#leaving = undefined
     this.#at += count
     this.#returned += count
     return ROW
@@ -225,7 +227,7 @@ export class WindowOperator extends SortedInput {
       const i = leaving.row
       if (this.#at + i === frames.limit) {
         frames.first = frames.limit
-        frames.limit = this.#starts[this.#partition++] ?? this.#rows!.count
+        frames.limit = this.#starts[++this.#partition] ?? this.#rows!.count
       }
       for (; leaving.call < calls.length; leaving.call++) {
         const own = results[leaving.call]
@@ -247,6 +249,8 @@ export class WindowOperator extends SortedInput {
     this.#starts = []
     this.#peers = new PeerGroups()
     this.#whole = false
+    this.#at = this.#partition = 0
+    this.#retryAt = 1
   }
   #reset(x: Execution): void {
     this.#dropPartitions(x)

@@ -30,7 +30,11 @@ class Partition implements WindowPartition {
   }
 
   frameRow(n: number): number {
-    return n
+    return n < this.frameRows ? n : -1
+  }
+
+  has(row: number): boolean {
+    return row >= 0 && row < this.rows
   }
 
   argument(index: number, row: number): Value {

@@ -4,6 +4,7 @@
  * Not here: partitions and frames (the executor), aggregates used as window functions (aggregates*.ts).
  */
 import { DbError } from '../../../base/index.ts'
+import type { Value } from '../../types/type.ts'
 import type { CallSite, WindowCode, WindowPartition } from '../function.ts'
 
 const rowNumber: WindowCode = { init: () => undefined, value: (p) => p.current + 1 }
@@ -60,16 +61,18 @@ function shifted(direction: 1 | -1): WindowCode<CallSite> {
       const offset = count > 1 ? (p.argument(1, p.current) as number | null) : 1
       if (offset === null) return null
       const row = p.current + direction * offset
-      if (row >= 0 && row < p.rows) return p.argument(0, row)
+      if (p.has(row)) return p.argument(0, row)
       return count > 2 ? p.argument(2, p.current) : null
     },
   }
 }
 
-const firstValue: WindowCode = {
-  init: () => undefined,
-  value: (p) => (p.frameRows === 0 ? null : p.argument(0, p.frameRow(0))),
+function frameValue(p: WindowPartition, n: number): Value {
+  const row = p.frameRow(n)
+  return row < 0 ? null : p.argument(0, row)
 }
+
+const firstValue: WindowCode = { init: () => undefined, value: (p) => frameValue(p, 0) }
 
 const lastValue: WindowCode = {
   init: () => undefined,
@@ -88,7 +91,7 @@ const nthValue: WindowCode = {
   init: () => undefined,
   value(p) {
     const n = nth(p)
-    return n === null || n > p.frameRows ? null : p.argument(0, p.frameRow(n - 1))
+    return n === null ? null : frameValue(p, n - 1)
   },
 }
 

@@ -20,6 +20,10 @@ const queries = [
   'select count(distinct id), sum(distinct id) filter (where k > 5), count(*) from longer',
   'select k % 3 as m, count(distinct s || id), max(s) from t group by 1',
   'select sum(id order by s desc), min(s) from t',
+  // The planner cannot sort for these: they want several orders, or it expects few rows.
+  'select count(distinct s || id), sum(distinct id), count(distinct k) filter (where id % 2 = 0) from longer',
+  'select id % 2 as p, count(distinct s || id), cardinality(array_agg(distinct k % 50)) from longer group by rollup (1)',
+  'select count(distinct rpad((g % 20000)::text, 90)) from t, generate_series(id * 3, id * 3 + 2) g where t.k + 0 = t.k',
   'select distinct s, k % 5 from longer',
   'select s from longer union select k::text from t',
   'select distinct on (k) k, s from t order by k, s',

@@ -4,7 +4,7 @@
  * Input that is sorted by the keys takes the same way, but its groups are returned and dropped after each batch. Once the
  * groups fill their memory, the rows of further groups are sorted, which spills, and are aggregated like that.
  */
-import { DbError, END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { plainContext, type Type } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { sortedRest } from '../operators/hash-overflow.ts'
@@ -148,6 +148,8 @@ export class Aggregation extends BatchOperator {
       const groups = this.#groups[this.#set]
       if (groups.returned > 0 && groups.returned < groups.count && x.spent) return YIELD
       const step = groups.nextBatch(x, groups.count, this.#suspends ? 1 : most, this.#arena, this)
+      // Deferred DISTINCT values may have been collected.
+      if (step === YIELD) this.#account(x)
       if (step !== END) return step
     }
     return END
@@ -156,6 +158,7 @@ export class Aggregation extends BatchOperator {
   /** Takes the next rows of the input. Returns ROW if there were some. */
   #read(x: Execution): Step {
     if (this.#suspends) for (const groups of this.#groups) for (const one of groups.aggregators) one.catchUp()
+    if (this.#bytes > x.session.cachedSettings.workMemory && this.#spillDistinct(x)) return WAIT
     if (this.#pending === undefined) {
       const step = this.#reader.nextBatch(x)
       if (step !== ROW) return step
@@ -170,13 +173,30 @@ export class Aggregation extends BatchOperator {
       return ROW
     }
     this.#pending = taken === pending.count ? undefined : pending.slice(taken, pending.count)
+    this.#account(x)
+    return ROW
+  }
+
+  #account(x: Execution): void {
     let bytes = 0
     for (const groups of this.#groups) bytes += groups.size
     const more = bytes - this.#bytes
     this.#bytes = bytes
     if (more < 0) x.shrink(-more)
     else x.grow(more)
-    return ROW
+  }
+
+  /** Makes DISTINCT calls defer their new values. Returns whether the statement must wait for a file. */
+  #spillDistinct(x: Execution): boolean {
+    for (const { aggregators } of this.#groups)
+      for (const { distinct } of aggregators) {
+        distinct?.freeze()
+        const rows = distinct?.deferred
+        if (rows === undefined || !(rows.waiting || rows.overflows(x))) continue
+        x.blocker = rows
+        return true
+      }
+    return false
   }
 
   /**

@@ -1,10 +1,7 @@
 /** One aggregate call for all groups: its FILTER, DISTINCT and ORDER BY, around its states. */
 import { END, type Step, YIELD } from '../../../base/index.ts'
-import { int4Oid } from '../../types/oids.ts'
-import { builtinType } from '../../types/registry.ts'
-import { plainContext, type Type, type Value } from '../../types/type.ts'
+import { plainContext, type Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
-import { keyPart } from '../operators/distinct.ts'
 import { KeySort } from '../operators/incremental-sort.ts'
 import { keyColumn, NumberKey } from '../operators/sort-keys.ts'
 import { cellOrder } from '../operators/sort-order.ts'
@@ -12,9 +9,9 @@ import type { Arena } from '../vector/arena.ts'
 import type { Batch } from '../vector/batch.ts'
 import { ColumnStore, withRoom } from '../vector/column-store.ts'
 import { evaluate, trueRows } from '../vector/evaluate.ts'
-import { firstRows, KeyTable } from '../vector/key-table.ts'
-import { numberVector, takeIntegers, type Vector } from '../vector/vector.ts'
+import { takeIntegers, type Vector } from '../vector/vector.ts'
 import type { AggregateCall } from './calls.ts'
+import { DistinctValues } from './distinct-values.ts'
 import { ObjectStates, type States, statesOf } from './states.ts'
 
 /** The values that a call takes from a batch. */
@@ -41,11 +38,9 @@ export function argumentsOf(x: Execution, batch: Batch, call: AggregateCall): Ar
 const noGroups = new Int32Array(0)
 
 export class Aggregator {
+  readonly distinct: DistinctValues | undefined
   readonly #call: AggregateCall
   readonly #states: States
-  #seen: KeyTable | undefined
-  /** Of presorted DISTINCT: the last row's group and values. */
-  #last: string | undefined
   /** The rows that wait for their order, or for a step that may be suspended, and their groups. */
   #kept: readonly ColumnStore[] = []
   #keptGroups = noGroups
@@ -57,77 +52,43 @@ export class Aggregator {
   /** By group: the states that other nodes have saved. */
   #saved: Map<number, unknown[]> | undefined
 
-  constructor(x: Execution, call: AggregateCall) {
+  /** @param hasKeys otherwise all rows are in group 0 */
+  constructor(x: Execution, call: AggregateCall, hasKeys: boolean) {
+    this.distinct = call.distinct ? new DistinctValues(x, call, hasKeys) : undefined
     this.#call = call
     this.#states = keepsRows(call) || call.code.suspends ? new ObjectStates(call, x.types) : statesOf(call, x.types)
   }
 
   /** About how much memory it takes. */
   get size(): number {
-    let size = this.#states.size + (this.#seen?.size ?? 0) + 32 * this.#keptCount
+    let size = this.#states.size + (this.distinct?.size ?? 0) + 32 * this.#keptCount
     for (const column of this.#kept) size += column.size
     return size
-  }
-
-  release(): void {
-    this.#seen?.release()
   }
 
   grow(groups: number): void {
     this.#states.grow(groups)
   }
 
-  /** @param hasKeys otherwise all rows are in group 0 */
-  add(numbers: Int32Array, args: Arguments, hasKeys: boolean, arena: Arena): void {
-    const call = this.#call
-    let { count, vectors } = args
-    let groups = args.rows === undefined ? numbers : takeIntegers(numbers, args.rows, count, arena)
-    if (call.distinct && count > 0) {
-      const rows = arena.integers()
-      const distinct = this.#findNew(groups, count, vectors.slice(0, call.args.length), hasKeys, rows, arena)
-      count = distinct
-      groups = takeIntegers(groups, rows, count, arena)
-      vectors = vectors.map((vector) => vector.take(rows, distinct, arena))
-    }
+  add(numbers: Int32Array, { rows, count, vectors }: Arguments, arena: Arena): void {
     if (count === 0) return
+    const groups = rows === undefined ? numbers : takeIntegers(numbers, rows, count, arena)
+    if (this.distinct === undefined) return this.#addRows(groups, count, vectors, arena)
+    const fresh = arena.integers()
+    const found = this.distinct.findNew(groups, count, vectors, fresh, arena)
+    if (found === 0) return
+    const own = vectors.map((vector) => vector.take(fresh, found, arena))
+    this.#addRows(takeIntegers(groups, fresh, found, arena), found, own, arena)
+  }
+
+  #addRows(groups: Int32Array, count: number, vectors: readonly Vector[], arena: Arena): void {
+    const call = this.#call
     if (!keepsRows(call) && !call.code.suspends) return this.#states.add(groups, count, vectors, arena)
     if (this.#kept.length === 0) this.#kept = vectors.map(() => new ColumnStore())
     for (const [k, column] of this.#kept.entries()) column.append(vectors[k], arena)
     this.#keptGroups = withRoom(this.#keptGroups, this.#keptCount + count)
     this.#keptGroups.set(groups.subarray(0, count), this.#keptCount)
     this.#keptCount += count
-  }
-
-  /** Writes the rows whose values are new in their group, and returns their count. */
-  #findNew(
-    groups: Int32Array,
-    count: number,
-    args: Vector[],
-    hasKeys: boolean,
-    rows: Int32Array,
-    arena: Arena,
-  ): number {
-    const { argTypes, presorted } = this.#call
-    if (presorted) {
-      let found = 0
-      for (let i = 0; i < count; i++) {
-        const key = groups[i] + args.map((arg, k) => keyPart(arg.valueAt(i), argTypes[k])).join('')
-        if (key !== this.#last) rows[found++] = i
-        this.#last = key
-      }
-      return found
-    }
-    let types: readonly Type[] = argTypes
-    if (hasKeys) {
-      const numbers = arena.numbers()
-      for (let i = 0; i < count; i++) numbers[i] = groups[i]
-      args.push(numberVector('number', numbers, undefined, count))
-      types = [...argTypes, builtinType(int4Oid)!]
-    }
-    const seen = (this.#seen ??= KeyTable.take(args.length))
-    const known = seen.count
-    rows.set(firstRows(seen.insert(args, types, count, arena), count, known, arena).subarray(0, seen.count - known))
-    return seen.count - known
   }
 
   addSaved(group: number, saved: unknown): void {
@@ -143,8 +104,10 @@ export class Aggregator {
     this.#at = this.#keptCount = 0
   }
 
-  /** Sorts the kept rows by group and order. Returns END or YIELD. */
-  sort(x: Execution): Step {
+  /** Adds the deferred rows, and sorts the kept ones by group and order. Returns END, WAIT or YIELD. */
+  endInput(x: Execution): Step {
+    const step = this.distinct?.replay((...rows) => this.#addRows(...rows)) ?? END
+    if (step !== END) return step
     const { order, direct, args } = this.#call
     if (this.#order !== undefined || this.#keptCount === 0) return END
     const first = direct === undefined ? args.length : 0

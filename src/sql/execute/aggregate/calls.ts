@@ -15,6 +15,8 @@ export interface AggregateCall {
   readonly filter: Expression | undefined
   readonly distinct: boolean
   readonly argTypes: readonly Type[]
+  /** DISTINCT: for a row on disk, the registers of `args`, `orderArgs` and the group. A type is missing if its values must stay in memory. */
+  readonly spilled: readonly { readonly register: number; readonly type: Type | undefined }[]
   /** ORDER BY inside the call, or WITHIN GROUP. */
   readonly order: readonly SortKey[]
   readonly orderArgs: readonly Expression[]

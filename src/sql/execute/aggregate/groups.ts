@@ -39,14 +39,14 @@ export class Groups {
 
   constructor(x: Execution, layout: GroupLayout) {
     this.layout = layout
-    this.aggregators = layout.calls.map((call) => new Aggregator(x, call))
+    this.aggregators = layout.calls.map((call) => new Aggregator(x, call, layout.keys.length > 0))
     this.#table = layout.keys.length === 0 ? undefined : KeyTable.take(layout.keys.length)
     this.#rows = new RowStore(layout.kept)
   }
 
   release(): void {
     this.#table?.release()
-    for (const aggregator of this.aggregators) aggregator.release()
+    for (const aggregator of this.aggregators) aggregator.distinct?.release()
   }
 
   get count(): number {
@@ -88,7 +88,7 @@ export class Groups {
   }
 
   add(numbers: Int32Array, args: readonly Arguments[], arena: Arena): void {
-    for (let c = 0; c < args.length; c++) this.aggregators[c].add(numbers, args[c], this.#table !== undefined, arena)
+    for (let c = 0; c < args.length; c++) this.aggregators[c].add(numbers, args[c], arena)
   }
 
   /** A set without keys has one group, even without rows. */
@@ -98,12 +98,15 @@ export class Groups {
     for (const aggregator of this.aggregators) aggregator.grow(1)
   }
 
-  /** Gives `taker` the next groups before `end`. Returns ROW, END or YIELD, and may be suspended. */
+  /** Gives `taker` the next groups before `end`. It may be suspended. */
   nextBatch(x: Execution, end: number, most: number, arena: Arena, taker: { batch: Batch | undefined }): Step {
     const { aggregators, returned: from } = this
     const { calls, constants, kept, computed } = this.layout
     if (from === end) return END
-    for (const aggregator of aggregators) if (aggregator.sort(x) === YIELD) return YIELD
+    for (const aggregator of aggregators) {
+      const step = aggregator.endInput(x)
+      if (step !== END) return step
+    }
     let count = this.#results?.[0].length ?? Math.min(end - from, most)
     const ready = aggregators.map((aggregator) => aggregator.results(from, count, arena))
     let vectors = ready as Vector[]

@@ -263,6 +263,10 @@ export function planCall(scope: PlanScope, a: Aggregate, waiting: Computation[])
     filter,
     distinct: a.distinct,
     argTypes: a.args.map((e) => equalityType(scope, e)),
+    spilled: (a.distinct ? [...a.args, ...orderBy.map((o) => o.expr), { type: int4Oid }] : []).map(({ type }) => {
+      const register = scope.builder.allocate(typeOf(scope, type))
+      return { register, type: scope.builder.typeOfRegister(register) }
+    }),
     order,
     orderArgs: orderBy.map((o) => evaluate(o.expr, filter)),
     direct: a.direct,

@@ -209,6 +209,7 @@ function planCounted(
     filter: undefined,
     distinct: false,
     argTypes: [],
+    spilled: [],
     order: [],
     orderArgs: [],
     direct: undefined,

@@ -3,10 +3,17 @@ import { TextCache } from '../../base/index.ts'
 
 type Parser<T, Text = string> = (text: Text, option?: string) => T
 
-/** Limit: the entries of one cache, and the sum of their sizes in characters. */
-const maxEntries = 1024
-/** Limit: see `maxEntries`. */
-const maxCharacters = 262_144
+/** Limit: the entries of all parsers together. */
+const maxEntries = 4096
+/** Limit: their memory. */
+export const maxParsedBytes = 16 << 20
+/** Estimate: a parsed form takes this much for each character of its text, and an entry as much as `entryCharacters` more. */
+const bytesPerCharacter = 32
+const entryCharacters = 16
+
+/** The results of all parsers on this thread. Their sizes are bytes. */
+export const parsedForms = new TextCache<unknown>(maxEntries, maxParsedBytes)
+let parsers = 0
 
 /** Keeps the last result. It suits one call site, or an argument that is compared by identity. */
 export function lastParsed<T, Text = string>(parse: (text: Text, option: string) => T): Parser<T, Text> {
@@ -24,20 +31,21 @@ export function lastParsed<T, Text = string>(parse: (text: Text, option: string)
 }
 
 /**
- * Keeps a bounded number of results for all sessions. An option contains no NUL.
- * @param sizeOf for a result that can be much larger than its text
+ * Keeps results for all sessions. An option contains no NUL.
+ * @param sizeOf in characters, for a result that can be much larger than its text
  */
 export function cachedParser<T>(
   parse: (text: string, option: string) => T,
   sizeOf: (parsed: T) => number = () => 0,
 ): Parser<T> {
-  const cache = new TextCache<T>(maxEntries, maxCharacters)
+  const id = parsers++
   return lastParsed((text, option) => {
-    const key = option === '' && !text.includes('\0') ? text : `${option}\0${text}`
-    let parsed = cache.get(key)
+    const key = `${id} ${option}\0${text}`
+    let parsed = parsedForms.get(key) as T | undefined
     if (parsed === undefined) {
       parsed = parse(text, option)
-      if (parsed !== undefined) cache.set(key, parsed, Math.max(key.length, sizeOf(parsed)))
+      if (parsed !== undefined)
+        parsedForms.set(key, parsed, bytesPerCharacter * (entryCharacters + Math.max(key.length, sizeOf(parsed))))
     }
     return parsed
   })

@@ -121,3 +121,10 @@ for (const compaction of ['leveled', 'size-tiered'])
       })
     }
   })
+
+test('parsed patterns stay within their part of the budget', async () => {
+  await using s = await server({}, { threads: 1 })
+  await s.admin.query("select count(to_char(now(), repeat('YYYY ', 200) || g)) from generate_series(1, 1000) g")
+  const share = await s.admin.one("select used_bytes::float8 / limit_bytes from lattice_memory where part = 'patterns'")
+  assert.ok(Number(share) > 0.9 && Number(share) <= 1, `${share}`)
+})

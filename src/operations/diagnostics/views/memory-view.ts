@@ -1,6 +1,7 @@
 /** `lattice_memory`: each node's memory budget, by part. */
 import { arenasPerBudget } from '../../../base/index.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
+import { maxParsedBytes, parsedForms } from '../../../sql/regexp/parse-cache.ts'
 import type { CallContext } from '../../../sql/session/contexts.ts'
 import type { Cells } from '../../../sql/system/views/relation.ts'
 import { probe } from '../probe.ts'
@@ -16,7 +17,8 @@ const parts = probe('memory', ({ store, io, memory: accounts }) => {
     ['transactions', memory.limit, memory.used],
     ['queries', budget?.queries, Math.round(accounts.used)],
     ['plans', budget && accounts.plans.limit, accounts.plans.used],
-    ['runtime', budget && budget.runtime - accounts.plans.limit, undefined],
+    ['patterns', maxParsedBytes, parsedForms.length],
+    ['runtime', budget && budget.runtime - accounts.plans.limit - maxParsedBytes, undefined],
     ['total', budget?.total, process?.residentBytes],
   ]
   return rows.map(([part, limit, used]) => ({ part, limit_bytes: limit ?? null, used_bytes: used ?? null }))

@@ -8,6 +8,7 @@
  */
 import { DbError, knobs, MemoryAccount, probe } from '../../../base/index.ts'
 import type { TransactionStore } from '../../../transaction/index.ts'
+import { parsedForms } from '../../regexp/parse-cache.ts'
 
 /** The part of the heap that sessions may hold. Estimates are low, and results are copied. */
 const heapShare = 0.3
@@ -117,7 +118,9 @@ export class NodeMemory {
     if (this.#counters !== undefined) publish(this.#counters, this.#thread, this.sessions.used)
     const { budget, engine } = this.#store
     if (budget !== undefined) engine.lendCache?.(Math.max(0, this.used - budget.queries) + this.#excessBytes)
-    if (this.isScarce) this.onPressure()
+    if (!this.isScarce) return
+    parsedForms.clear()
+    this.onPressure()
   }
 
   /** Fails larger statements to make space for so many more bytes. Throws out_of_memory if the requester has to fail instead. */

@@ -127,3 +127,16 @@ for (const nodes of [1, 3])
       assert.equal(plans.callCount(), 0)
     })
   })
+
+test('a correlated subquery hashes its table once its lookups have cost as much', async () => {
+  await db.script(`create table visit as select i as id, i % 400 as page, i % 7 as score from generate_series(1, 12000) i;
+    create index on visit (page); analyze visit`)
+  const sql = (pages: number) =>
+    `select sum((select sum(score) from visit where page = g))::int from generate_series(0, ${pages - 1}) g`
+  const hashes = async (pages: number) => JSON.stringify(await planOf(sql(pages))).includes('Automatic Index')
+  assert.deepEqual([await hashes(3), await hashes(400)], [false, true])
+  assert.deepEqual((await db.query(sql(400))).rows, (await db.query('select sum(score)::int from visit')).rows)
+  await db.query('begin isolation level serializable')
+  assert.equal(await hashes(400), false)
+  await db.query('commit')
+})

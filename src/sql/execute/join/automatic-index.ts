@@ -2,7 +2,8 @@
  * A hash index over rows that a correlated sub-query reads again and again, made while the statement runs:
  *
  *   first opening    the rows are searched as they are: there may be no second one
- *   second           all of them are read into a table, by the values that outer rows will ask for
+ *   second           all of them are read into a table, by the values that outer rows will ask for. With an index of the
+ *                    table, that waits until the searches have cost as much, which at most doubles the best cost
  *   from then on     the table is asked
  *
  * The table belongs to the execution and outlives the sub-plan's runs. One that grows too large is given up: each opening
@@ -14,9 +15,10 @@ import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { type Condition, Filter, union } from '../operators/basic.ts'
-import { requireRealRun } from '../speculation.ts'
+import { isDry, requireRealRun } from '../speculation.ts'
 import { evaluateAll } from '../vector/evaluate.ts'
 import { BatchReader } from '../vector/rows.ts'
+import { workOf } from '../work.ts'
 import { HashedRows } from './hashed-rows.ts'
 import type { KeyPart } from './join.ts'
 
@@ -35,13 +37,14 @@ export interface AutomaticIndexOptions {
   readonly condition: Condition | undefined
   /** Registers of the rows' columns, final before the first opening. */
   readonly registers: ReadonlyMap<number, number>
-  /** Register for the table: `searched` after the first opening, `tooLarge` when it was given up. */
+  /** Set if the search uses an index. `price` is the cost of the table. */
+  readonly rent: { readonly price: number; onBuild(x: Execution): void } | undefined
+  /** Register for the table. Before that it has the work of the searches, or `tooLarge`. */
   readonly kept: number
   /** Register for the session's epoch at the last opening, if the table's rows depend on it. */
   readonly epoch: number | undefined
 }
 
-const searched = 'searched'
 const tooLarge = 'too large'
 
 export class AutomaticIndex extends Operator {
@@ -61,6 +64,7 @@ export class AutomaticIndex extends Operator {
   #chain = -1
   #held = false
   #count = 0
+  #hasBuilt = false
 
   constructor(options: AutomaticIndexOptions) {
     super()
@@ -72,10 +76,17 @@ export class AutomaticIndex extends Operator {
     return [...this.#options.registers.values()]
   }
   override inputs(): readonly Operator[] {
-    return [this.#options.all]
+    return this.#options.rent === undefined
+      ? [this.#options.all]
+      : this.#hasBuilt
+        ? this.possibleInputs()
+        : [this.#search]
+  }
+  override possibleInputs(): readonly Operator[] {
+    return this.#options.rent === undefined ? [this.#options.all] : [this.#search, this.#options.all]
   }
   protected override pipelinedInputs(): readonly Operator[] {
-    return []
+    return this.#options.rent === undefined ? [] : [this.#search]
   }
   require(needed: ReadonlySet<number>): void {
     const { all, test, had } = this.#options
@@ -85,7 +96,7 @@ export class AutomaticIndex extends Operator {
     this.#search.require(read)
   }
   open(x: Execution): void {
-    const { all, kept, registers, epoch } = this.#options
+    const { all, kept, registers, epoch, rent } = this.#options
     if (epoch !== undefined && x.r[epoch] !== x.session.epoch.value) {
       if (x.r[kept] instanceof HashedRows) x.shrink(this.#bytes)
       x.r[kept] = undefined
@@ -98,13 +109,19 @@ export class AutomaticIndex extends Operator {
     this.#filling = undefined
     this.#table = known instanceof HashedRows ? known : undefined
     if (this.#table !== undefined) return
-    if (known === undefined) x.r[kept] = searched
-    if (known === searched) {
+    // Remote searches share their requests. Under SERIALIZABLE, a read of the whole table conflicts with every write to it.
+    const builds =
+      known >= (rent?.price ?? 0) &&
+      (rent === undefined || (!isDry(x) && !x.tx.isRemote('read') && x.tx.isolation !== 'serializable'))
+    if (known !== tooLarge) x.r[kept] = (known ?? 0) + workOf.lookup
+    if (builds) {
+      rent?.onBuild(x)
+      this.#hasBuilt = true
       this.#filling = new HashedRows([...registers.values()], this.#options.had.length)
       this.#reader = new BatchReader(all, this.#read, () => false)
       this.#bytes = 0
     }
-    this.#input = known === searched ? this.#reader! : this.#search
+    this.#input = builds ? this.#reader! : this.#search
     this.#input.open(x)
   }
   next(x: Execution): Step {
@@ -112,13 +129,17 @@ export class AutomaticIndex extends Operator {
       const step = this.#fill(x, this.#filling)
       if (step !== END) return step
     }
-    if (this.#table === undefined) return this.#input!.next(x)
-    return this.#find(x, this.#table)
+    if (this.#table !== undefined) return this.#find(x, this.#table)
+    const { kept } = this.#options
+    const { work } = x.session
+    const step = this.#input!.next(x)
+    if (x.r[kept] !== tooLarge) x.r[kept] += x.session.work - work
+    return step
   }
   /** END: the table is there, or was given up and the search is open. */
   #fill(x: Execution, table: HashedRows): Step {
     requireRealRun(x)
-    const { had, kept } = this.#options
+    const { had, kept, rent } = this.#options
     const all = this.#reader!
     for (;;) {
       const step = all.nextBatch(x)
@@ -138,7 +159,7 @@ export class AutomaticIndex extends Operator {
       const bytes = table.size - this.#bytes
       this.#bytes += bytes
       x.grow(bytes)
-      if (this.#bytes > x.session.cachedSettings.workMemory * knobs.automaticIndexMemoryFactor) {
+      if (this.#bytes > x.session.cachedSettings.workMemory * (rent ? 1 : knobs.automaticIndexMemoryFactor)) {
         x.shrink(this.#bytes)
         x.r[kept] = tooLarge
         break
@@ -190,7 +211,9 @@ export class AutomaticIndex extends Operator {
     x.shrink(this.#bytes)
   }
   describe(): NodeDescription {
-    const { keyText, condition } = this.#options
+    const { keyText, condition, rent } = this.#options
+    // EXPLAIN hides this name.
+    if (rent !== undefined && !this.#hasBuilt) return { name: 'Search' }
     const details: [string, string][] = [['Hash Cond', keyText]]
     if (condition !== undefined) details.push(['Filter', condition.text])
     return { name: 'Automatic Index Scan', details }

@@ -7,14 +7,16 @@
  */
 
 import { knobs, probe } from '../../../base/index.ts'
+import type { Execution } from '../../execute/execution.ts'
 import { AutomaticIndex } from '../../execute/join/automatic-index.ts'
 import { type Computation, Project } from '../../execute/operators/basic.ts'
 import { equalityType } from '../expressions/collation.ts'
 import { compile, computeBelow } from '../expressions/compile.ts'
 import { conjunctionText, exprText } from '../expressions/expr-text.ts'
+import { hashingCost } from '../joins/join-methods.ts'
 import type { Item } from '../joins/join-order.ts'
 import { lookupKey, type Rel, readsAround, subset } from '../joins/rel.ts'
-import { built, cheapest, compileAll, rowCost } from './access-path.ts'
+import { built, cheapest, compileAll, lookupCost, rowCost } from './access-path.ts'
 
 /** How often a correlated sub-query runs at least: so many share the cost of the index. Few make an index of the table win. */
 const expectedRuns = 10
@@ -40,13 +42,20 @@ export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boo
     const rest = usable.filter((c) => !own.includes(c) && !keys.some((k) => k.condition === c))
     const search = cheapest(ways)
     const all = cheapest(paths(new Set(), own))
+    const cost = probeCost + all.cost / expectedRuns + search.rows * rowCost
+    // Only plain equalities find the same rows as fast in a hash table, and raise no error for other rows.
+    const mayRent =
+      searches &&
+      !search.ordered &&
+      search.cost < cost &&
+      keys.length === usable.length &&
+      keys.every(({ right }) => (right.kind === 'relabel' ? right.arg : right).kind === 'var') &&
+      rel.scope.builder.context.reads === undefined
+    const price = all.cost + hashingCost(all) + knobs.minJoinSwitchRows * lookupCost
     return [
-      ...ways,
+      ...ways.filter((way) => !mayRent || way !== search),
       {
-        rows: search.rows,
-        startup: 0,
-        ordered: false,
-        cost: probeCost + all.cost / expectedRuns + search.rows * rowCost,
+        ...(mayRent ? search : { rows: search.rows, startup: 0, ordered: false, cost }),
         build: () => {
           probe('automaticIndex')
           const { builder } = rel.scope
@@ -62,7 +71,13 @@ export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boo
             ...computeBelow(scope, right, below),
             type: equalityType(scope, right, left),
           }))
+          const { length } = builder.resets
           const input = built(all)
+          // They count the scan in pg_stat_user_tables.
+          const resets = mayRent ? builder.resets.splice(length) : []
+          const onBuild = (x: Execution): void => {
+            for (const reset of resets) reset(x)
+          }
           return new AutomaticIndex({
             epoch: builder.sessionReads > sessionReads ? builder.allocate() : undefined,
             search: searches ? built(search) : undefined,
@@ -73,6 +88,7 @@ export function withAutomaticIndex(rel: Rel, paths: Item['paths'], searches: boo
             keyText: conjunctionText(keys.map((k) => exprText(k.condition.scope, k.condition.expr))),
             condition: rest.length === 0 ? undefined : compileAll(rest),
             registers: source.byColumn,
+            rent: mayRent ? { price, onBuild } : undefined,
             kept: builder.allocate(),
           })
         },

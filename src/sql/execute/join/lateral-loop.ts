@@ -1,7 +1,7 @@
 /** A nested loop whose right side may be functions in FROM. It then joins them with the left side's batches. */
 import { END, type Step } from '../../../base/index.ts'
 import type { Execution, Operator } from '../execution.ts'
-import { Filter } from '../operators/basic.ts'
+import { Filter, union } from '../operators/basic.ts'
 import { Expansion } from '../operators/expansion.ts'
 import { LateRegisters } from '../operators/rename.ts'
 import { FunctionScan } from '../scan/sources.ts'
@@ -9,7 +9,7 @@ import { type LoopType, NestedLoop } from './join.ts'
 
 function isFunctionScan(operator: Operator): boolean {
   if (operator instanceof Filter) return isFunctionScan(operator.input)
-  return operator instanceof LateRegisters && operator.source instanceof FunctionScan
+  return (operator instanceof LateRegisters ? operator.source : operator) instanceof FunctionScan
 }
 
 export class LateralLoop extends NestedLoop {
@@ -29,8 +29,8 @@ export class LateralLoop extends NestedLoop {
     this.#isOrderVisible = isOrderVisible
   }
   override require(needed: ReadonlySet<number>): void {
-    super.require(needed)
-    this.#needed = needed
+    this.#needed = union(needed, this.#needed ?? needed)
+    super.require(this.#needed)
     this.#expansion = undefined
   }
   override get hasBatches(): boolean {

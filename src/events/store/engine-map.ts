@@ -13,7 +13,7 @@
  * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
 import { DbError, END, getU32, joinBytes, Mutex, maxTimestamp, microtask, putU32, ROW, WAIT } from '../../base/index.ts'
-import { WriteSetBuilder } from '../../encoding/index.ts'
+import { copyBytes, copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import {
   type CommitLog,
@@ -391,13 +391,6 @@ function checkKey(length: number): void {
   throw new DbError('program_limit_exceeded', `a key of ${length} bytes is above the limit of ${maxKeyBytes}`)
 }
 
-/** A plain array, whatever the slab is: a Buffer's slice would be a view, shared memory stays where it is. */
-function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  const out = new Uint8Array(end - start)
-  out.set(bytes.subarray(start, end))
-  return out
-}
-
 /** Copies a batch into one piece of memory, of which the entries are views. */
 function takeEntries(batch: EntryBatch, prefixLength: number, out: Entry[]): void {
   let size = 0
@@ -409,10 +402,10 @@ function takeEntries(batch: EntryBatch, prefixLength: number, out: Entry[]): voi
   for (let i = 0; i < batch.count; i++) {
     const { bytes } = batch.slabs[batch.slab[i]]
     const key = at
-    copy.set(bytes.subarray(batch.keyStart[i] + prefixLength, batch.keyEnd[i]), at)
+    copyBytes(bytes, batch.keyStart[i] + prefixLength, batch.keyEnd[i], copy, at)
     at += batch.keyEnd[i] - batch.keyStart[i] - prefixLength
     const value = at
-    copy.set(bytes.subarray(batch.valueStart[i], batch.valueEnd[i]), at)
+    copyBytes(bytes, batch.valueStart[i], batch.valueEnd[i], copy, at)
     at += batch.valueEnd[i] - batch.valueStart[i]
     out.push({ key: copy.subarray(key, value), value: copy.subarray(value, at) })
   }

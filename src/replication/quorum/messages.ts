@@ -5,6 +5,7 @@
  *   response   u8 status │ varint clock │ body, or the replica's ring if that is newer
  */
 import { type ByteReader, ByteWriter } from '../../encoding/index.ts'
+import type { EntryBatch } from '../../storage/index.ts'
 import { type Entry, rangeCount } from './keys.ts'
 import { type RangeSet, selectRanges } from './ring.ts'
 
@@ -43,6 +44,15 @@ export function writeEntries(out: ByteWriter, entries: readonly Entry[]): void {
     out.block(key)
     out.block(record)
   }
+}
+
+/** As `writeEntries`, for one entry of a batch. */
+export function writeEntryAt(out: ByteWriter, batch: EntryBatch, i: number): void {
+  const slab = batch.slabs[batch.slab[i]]
+  out.varint(batch.keyEnd[i] - batch.keyStart[i])
+  out.words(slab, batch.keyStart[i], batch.keyEnd[i])
+  out.varint(batch.valueEnd[i] - batch.valueStart[i])
+  out.words(slab, batch.valueStart[i], batch.valueEnd[i])
 }
 
 export function encodeEntries(entries: readonly Entry[]): Uint8Array {

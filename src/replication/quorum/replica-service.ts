@@ -4,8 +4,8 @@ import { DbError, sameBytes } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { CellClock } from './cell-clock.ts'
 import { serveChanges } from './changes.ts'
-import { type Entry, indexSpace, spaceOf, tableOf } from './keys.ts'
-import { entryAt, scanLocal } from './local-scan.ts'
+import { indexSpace, spaceOf, tableOf } from './keys.ts'
+import { scanLocal } from './local-scan.ts'
 import {
   operations,
   readBlocks,
@@ -17,6 +17,7 @@ import {
   writeBits,
   writeBlocks,
   writeEntries,
+  writeEntryAt,
 } from './messages.ts'
 import { active } from './range-states.ts'
 import { serveCompare } from './range-sync.ts'
@@ -130,18 +131,18 @@ export class ReplicaService {
     if (isIndex) replica.indexes.requireBuilt(tableOf(start))
     // Range tombstones are purged after their rows, so they must be read before them.
     const [tombstones] = partition.length === 0 ? [noBytes] : await replica.get(states, [partition])
-    const entries: Entry[] = []
-    let bytes = 0
+    const entries = new ByteWriter()
+    let count = 0
     const options = { reverse, expected: limit, ranges: isIndex ? undefined : states.withStatus(active) }
     const complete = await scanLocal(replica, { start, end }, options, (batch, i) => {
-      bytes += batch.valueEnd[i] - batch.valueStart[i]
-      return entries.push(entryAt(batch, i)) < limit && bytes < maxResponseBytes
+      writeEntryAt(entries, batch, i)
+      return ++count < limit && entries.length < maxResponseBytes
     })
     replica.statesAt(at)
     return (out) => {
       out.u8(complete ? 1 : 0)
       out.block(tombstones)
-      writeEntries(out, entries)
+      out.raw(entries.bytes)
     }
   }
 

@@ -156,9 +156,8 @@ export function readFixed(kind: ColumnKind, view: DataView, at: number): number 
 /** A big-endian signed 64-bit integer: a number when it is safe, else a bigint. */
 export function readInt64(view: DataView, at: number): number | bigint {
   const high = view.getInt32(at)
-  if (high >= -0x200000 && high < 0x200000) return high * 0x1_0000_0000 + view.getUint32(at + 4)
-  const big = view.getBigInt64(at)
-  return big >= BigInt(Number.MIN_SAFE_INTEGER) && big <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(big) : big
+  const value = high * 0x1_0000_0000 + view.getUint32(at + 4)
+  return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : view.getBigInt64(at)
 }
 
 function writeFixed(b: Buffer, at: number, kind: ColumnKind, value: any): void {

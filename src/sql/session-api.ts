@@ -182,6 +182,8 @@ export interface Prepared {
 }
 
 export interface RowSink {
+  /** Set if `row` takes a `ValueSlice` for a value of text, varchar, char(n) or json. */
+  readonly takesSlices?: boolean
   /** Takes one row out of the registers. False: full, `run` answers YIELD after this row. */
   row(registers: readonly Value[]): boolean
   /** COPY … TO STDOUT: one or more whole lines or records. False as for `row`. The bytes are copied at once. */

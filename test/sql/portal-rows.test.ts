@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
+import { ValueSlice } from '../../src/sql/types/value-slice.ts'
 import { startTestServer } from '../clients/server.ts'
 
 /** Runs a statement with a row limit; resolves with rows and tag of the first Execute, and syncs. */
@@ -72,4 +73,29 @@ test('a suspended portal keeps DDL of its own session off its tables', async (t)
     await beside('update t set id = id returning id', 'p', ddl)
   }
   await beside('table t', 'p', 'drop table other')
+})
+
+test('a long result sends stored text without decoding it, and gives the same rows as a cursor', async (t) => {
+  const server = await startTestServer('long_results')
+  const client = new pg.Client(server.url)
+  await client.connect()
+  t.after(async () => {
+    await client.end()
+    await server.close()
+  })
+  await client.query(`create table note (id int primary key, body text, code char(4), doc json);
+    insert into note select g, nullif(repeat('aö€😀', g % 9) || g % 5, '0'), g % 3, to_json(g) from generate_series(1, 12000) g;
+    analyze note`)
+  const select = 'select body, code, doc, body::name as named, length(body), id from note where id > 5 offset 3'
+  await client.query(`begin; declare c cursor for ${select}`)
+  const { rows } = await client.query('fetch all from c')
+  assert.deepEqual((await client.query(select)).rows, rows)
+  assert.deepEqual([rows[0].body, rows[1].length], ['4', 5])
+  const copied = t.mock.method(ValueSlice.prototype, 'copyTo').mock
+  const binary = await client.query({ text: 'select body from note where id > $1', values: [8], binary: true } as never)
+  assert.deepEqual(
+    binary.rows,
+    rows.map(({ body }) => ({ body })),
+  )
+  assert.ok(copied.callCount() > 11_000)
 })

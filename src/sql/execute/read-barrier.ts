@@ -26,21 +26,32 @@ export class ReadBarrier extends OneInput {
   override open(): void {
     this.#opened = false
   }
-  next(x: Execution): Step {
-    if (!this.#opened) {
-      if (x.tx.passBarrier(this.#spans) === WAIT) {
-        x.blocker = x.tx.blocker
-        return WAIT
-      }
-      noteSharedSpans(x, this.#spans)
-      this.#opened = true
-      this.input.open(x)
+  /** Returns false if the statement must wait. */
+  #pass(x: Execution): boolean {
+    if (x.tx.passBarrier(this.#spans) === WAIT) {
+      x.blocker = x.tx.blocker
+      return false
     }
-    return this.input.next(x)
+    noteSharedSpans(x, this.#spans)
+    this.#opened = true
+    this.input.open(x)
+    return true
+  }
+  next(x: Execution): Step {
+    return this.#opened || this.#pass(x) ? this.input.next(x) : WAIT
+  }
+  override get hasBatches(): boolean {
+    return this.input.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    const step = this.#opened || this.#pass(x) ? this.input.nextBatch(x) : WAIT
+    this.batch = this.input.batch
+    return step
   }
   override close(x: Execution): void {
     if (this.#opened) this.input.close(x)
     this.#opened = false
+    this.batch = undefined
   }
   describe(): NodeDescription {
     return { name: 'Read Barrier' }

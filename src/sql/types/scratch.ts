@@ -40,6 +40,19 @@ export function utf8Bytes(text: string): Uint8Array {
   return takeBytes(out)
 }
 
+/** Limit: V8 keeps typed arrays of up to this many bytes on its heap. */
+const maxOnHeapBytes = 64
+const offHeap = new ArrayBuffer(maxOnHeapBytes)
+const copies = Array.from({ length: maxOnHeapBytes + 1 }, (_, length) => Buffer.from(offHeap, 0, length))
+
+/** Returns the bytes for one native call, which would otherwise first move a small array off the heap. */
+export function forNative(bytes: Uint8Array): Uint8Array {
+  if (bytes.length > maxOnHeapBytes) return bytes
+  const copy = copies[bytes.length]
+  for (let i = 0; i < bytes.length; i++) copy[i] = bytes[i]
+  return copy
+}
+
 type Keyed = Pick<Type, 'encodeKey'>
 
 /** Returns a value's key encoding as a string, one character a byte. */

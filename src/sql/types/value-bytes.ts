@@ -3,6 +3,7 @@ import { SqlArray } from './container/array.ts'
 import { SqlRecord } from './container/record.ts'
 import { JsonObject } from './json/jsonb.ts'
 import { StoredObject } from './json/stored-jsonb.ts'
+import { Numeric } from './number/numeric.ts'
 import { TsVector } from './string/tsvector.ts'
 import type { Value } from './type.ts'
 
@@ -23,6 +24,7 @@ export function valueBytes(v: Value): number {
 }
 
 function objectBytes(v: object): number {
+  if (v instanceof Numeric) return 24
   if (ArrayBuffer.isView(v)) return v.byteLength
   if (v instanceof SqlArray) return rowBytes(v.items)
   if (Array.isArray(v)) return rowBytes(v)

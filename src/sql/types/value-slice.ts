@@ -1,7 +1,7 @@
 import type { ByteWriter, Words } from '../../encoding/index.ts'
 
 /**
- * A value's encoded bytes where they lie, for loads and index builds that only pass them on. It stands for a value only in
+ * A value's encoded bytes where they lie, for loads, index builds and results that only pass them on. It stands for a value only in
  * `encode`, `store` and `encodeKey`, of text and uuid.
  */
 export class ValueSlice {

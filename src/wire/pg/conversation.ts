@@ -733,6 +733,8 @@ export class Conversation implements RowSink, SessionEvents {
 
   // RowSink
 
+  readonly takesSlices = true
+
   row(registers: readonly Value[]): boolean {
     const outbox = this.#outbox
     if (this.#maxRows > 0) this.#maxRows--

@@ -24,8 +24,8 @@ const binary = 3
 
 /** int8, int2, int4, oid: their text form is the number's. */
 const integerTypes = new Set([20, 21, 23, 26])
-/** text, varchar, name, json, unknown: their text form is the string itself. */
-const stringTypes = new Set([25, 1043, 19, 114, 705])
+/** text, varchar, char(n), name, json, unknown: their text form is the string itself. */
+const stringTypes = new Set([25, 1043, 1042, 19, 114, 705])
 
 export class RowShape {
   readonly fields: readonly Field[]
@@ -68,7 +68,7 @@ export class RowShape {
       out.u32(0)
       const manner = manners[i]
       if (manner === integer) writeInteger(value, out)
-      else if (manner === string) out.utf8(value)
+      else if (manner === string && typeof value === 'string') out.utf8(value)
       else if (manner === otherText) this.#types[i].writeText(value, out, context)
       else this.#types[i].encode(value, out, true)
       out.u32At(at, out.length - at - 4)

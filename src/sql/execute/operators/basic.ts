@@ -6,7 +6,8 @@ import { type Eval, type Execution, type NodeDescription, Operator, patiently } 
 import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
 import { Concatenation } from '../prefetch.ts'
-import { evaluateAll, filter } from '../vector/evaluate.ts'
+import type { Batch } from '../vector/batch.ts'
+import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import type { Expression } from '../vector/term.ts'
 import { OneInput } from './one-input.ts'
@@ -168,6 +169,10 @@ export class Project extends OneInput {
   readonly #isVectorized: boolean
   /** The computation that suspended; those before it have been made and do not begin again: they may have had effects. */
   #at = -1
+  /** The input's rows beyond the row goal, and the rows so far. */
+  #rest: Batch | undefined
+  #returned = 0
+  #read: ReadonlySet<number> | undefined
 
   constructor(input: Operator, computations: readonly Computation[]) {
     super(
@@ -191,29 +196,40 @@ export class Project extends OneInput {
   override require(needed: ReadonlySet<number>): void {
     const all = new Set(needed)
     for (const c of this.computations) for (const u of c.uses) all.add(u)
-    this.input.require(all)
+    this.input.require((this.#read = union(all, this.#read ?? all)))
   }
   override open(x: Execution): void {
     this.#at = -1
+    this.#returned = 0
+    this.#rest = undefined
     super.open(x)
   }
   override close(x: Execution): void {
-    this.batch = undefined
+    this.batch = this.#rest = undefined
     super.close(x)
   }
   override get hasBatches(): boolean {
     return this.#isVectorized && this.input.hasBatches
   }
   override nextBatch(x: Execution): Step {
-    const step = this.input.nextBatch(x)
+    const step = this.#rest === undefined ? this.input.nextBatch(x) : ROW
     if (step !== ROW) return step
-    const batch = this.input.batch!
+    const all = this.#rest ?? this.input.batch!
+    const batch = all.slice(0, Math.min(all.count, Math.max(1, this.rowGoal, this.#returned)))
     const vectors = evaluateAll(x, batch, this.computations)
-    this.batch = batch.slice(0, vectors[0]?.count ?? batch.count).with(this.#registers, vectors)
+    const count = vectors[0]?.count ?? batch.count
+    this.#returned += count
+    this.#rest = count === batch.count && count < all.count ? all.slice(count, all.count) : undefined
+    this.batch = batch.slice(0, count).with(this.#registers, vectors)
     return ROW
   }
   next(x: Execution): Step {
-    if (this.#at < 0) {
+    const rest = this.#rest
+    if (rest !== undefined) {
+      const registers = [...this.input.produced()].filter((register) => this.#read!.has(register))
+      new RowLoader(rest, registers).load(x, 0)
+      this.#rest = rest.count === 1 ? undefined : rest.slice(1, rest.count)
+    } else if (this.#at < 0) {
       const step = this.input.next(x)
       if (step !== ROW) return step
     }
@@ -257,12 +273,36 @@ export class Limit extends OneInput {
     this.#started = false
     super.open(x)
   }
-  next(x: Execution): Step {
-    if (!this.#started) {
-      ;[this.#skip, this.#left] = this.#bounds(x)
-      this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
-      this.#started = true
+  override close(x: Execution): void {
+    this.batch = undefined
+    super.close(x)
+  }
+  #start(x: Execution): void {
+    ;[this.#skip, this.#left] = this.#bounds(x)
+    this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
+    this.#started = true
+  }
+  override get hasBatches(): boolean {
+    return this.input.hasBatches
+  }
+  override nextBatch(x: Execution): Step {
+    if (!this.#started) this.#start(x)
+    while (this.#left > 0) {
+      const step = this.input.nextBatch(x)
+      if (step !== ROW) return step
+      const batch = this.input.batch!
+      const from = Math.min(this.#skip, batch.count)
+      const count = Math.min(this.#left, batch.count - from)
+      this.#skip -= from
+      this.#left -= count
+      if (count === 0) continue
+      this.batch = batch.slice(from, from + count)
+      return ROW
     }
+    return END
+  }
+  next(x: Execution): Step {
+    if (!this.#started) this.#start(x)
     if (this.#left <= 0) return END
     while (this.#skip > 0) {
       const step = this.input.next(x)

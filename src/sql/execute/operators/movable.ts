@@ -46,6 +46,8 @@ export interface Mover {
 
 /** Steps one execution of a query, and gives it a mover if it yields before its first row. */
 export class MovableRun extends QueryStart {
+  /** Gives the rows until the query moves. */
+  source: Pick<Operator, 'next'>
   readonly #movable: MovableQuery
   readonly #isStatement: boolean
   /** False once it has returned a row or has yielded. */
@@ -56,13 +58,14 @@ export class MovableRun extends QueryStart {
   constructor(x: Execution, movable: MovableQuery, isStatement: boolean) {
     super(x.session, x.tx.statement)
     this.#movable = movable
+    this.source = movable.operator
     this.#isStatement = isStatement
   }
 
   next(x: Execution): Step {
     if (this.#mover !== undefined) return this.#mover.next(x)
     try {
-      const step = this.#movable.operator.next(x)
+      const step = this.source.next(x)
       if (step === ROW) this.#isNew = false
       else if (step === YIELD) this.startMover(x)
       return step

@@ -7,7 +7,7 @@ import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import { type Formula, formulas } from '../../functions/number/formulas.ts'
 import { dayMicros } from '../../types/datetime/calendar.ts'
 import { type Arena, fractions, noNulls } from './arena.ts'
-import { isPlainText } from './key-codes.ts'
+import { isPlainText } from './stored-text.ts'
 import { sameBytes } from './string-table.ts'
 import { constantVector, numberVector, type Vector } from './vector.ts'
 

@@ -6,11 +6,12 @@
  */
 import { ByteWriter } from '../../../encoding/index.ts'
 import { Numeric, trimScale } from '../../types/number/numeric.ts'
-import { bpcharOid, textOid, uuidOid, varcharOid } from '../../types/oids.ts'
+import { bpcharOid, uuidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { DomainType } from '../../types/user-types.ts'
 import type { Arena } from './arena.ts'
-import { StringTable } from './string-table.ts'
+import { isPlainText } from './stored-text.ts'
+import { hashOf, StringTable } from './string-table.ts'
 import type { Vector } from './vector.ts'
 
 /** Format: the code of NULL. String n has n + 2 times this, and an unknown one minus this. */
@@ -24,11 +25,6 @@ const maxScale = 22
 const maxSharedKeyLength = 16_384
 
 const shared = new ByteWriter(256)
-
-/** Whether values of the type are stored as their UTF-8. */
-export function isPlainText({ oid, fold }: Type): boolean {
-  return (oid === textOid || oid === varcharOid || oid === bpcharOid) && fold === undefined
-}
 
 function isUuid(type: Type): boolean {
   return type instanceof DomainType ? isUuid(type.baseType) : type.oid === uuidOid
@@ -59,12 +55,15 @@ export class KeyCodes {
       const { slabs, starts, ends } = bytes
       const strings = (this.#strings ??= new StringTable())
       const isPadded = type.oid === bpcharOid
-      for (let i = 0; i < count; i++, at += stride) {
-        let end = ends[i]
-        if (isPadded) while (end > starts[i] && slabs[i].bytes[end - 1] === 0x20) end--
-        const isNull = nulls !== undefined && nulls[i] !== 0
-        out[at] = isNull ? nullCode : stringCode(strings.numberOf(slabs[i], starts[i], end, adds))
+      const [hashes, trimmed] = [arena.integers(), isPadded ? arena.integers() : ends]
+      for (let i = 0; i < count; i++) {
+        if (isPadded)
+          for (trimmed[i] = ends[i]; trimmed[i] > starts[i] && slabs[i].bytes[trimmed[i] - 1] === 0x20; ) trimmed[i]--
+        hashes[i] = hashOf(slabs[i], starts[i], trimmed[i])
       }
+      strings.prefetch(hashes, count)
+      for (let i = 0; i < count; i++, at += stride)
+        out[at] = nulls?.[i] ? nullCode : stringCode(strings.numberOf(slabs[i], starts[i], trimmed[i], adds, hashes[i]))
     } else {
       const values = vector.boxed()
       for (let i = 0; i < count; i++, at += stride)

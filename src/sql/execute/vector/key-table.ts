@@ -7,7 +7,7 @@ import type { Type, Value } from '../../types/type.ts'
 import { type Arena, zeros } from './arena.ts'
 import { withRoom } from './column-store.ts'
 import { KeyCodes, nullCode } from './key-codes.ts'
-import { maxKeptKeys } from './string-table.ts'
+import { maxCachedSlots, maxKeptKeys, touched } from './string-table.ts'
 import { takeIntegers, type Vector } from './vector.ts'
 
 /** The codes of a batch's keys, row by row, and the same memory as words. */
@@ -16,11 +16,6 @@ let words = new Int32Array(codes.buffer)
 
 /** Estimate: `seal` addresses keys directly if they take no more words each than this, and filters by a bitmap up to 32 times as sparse. */
 const maxWordsPerKey = 16
-
-/** Estimate: more slots than these do not stay in the processor's cache. */
-const maxCachedSlots = 1 << 15
-/** Keeps the compiler from removing reads that only warm the cache. */
-const touched = new Int32Array(1)
 
 /** Limit: small tables that a thread keeps for later statements, for each width up to the second. Each takes about 2 KiB a column. */
 const [maxSpareTables, maxSpareWidth] = [8, 4]

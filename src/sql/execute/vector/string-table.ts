@@ -6,6 +6,11 @@ import { withRoom } from './column-store.ts'
 /** Estimate: a table of up to this many keys is emptied and used again, since allocating its arrays would double a short statement's time. */
 export const maxKeptKeys = 32
 
+/** Estimate: more slots than these do not stay in the processor's cache. */
+export const maxCachedSlots = 1 << 15
+/** Keeps the compiler from removing reads that only warm the cache. */
+export const touched = new Int32Array(1)
+
 export class StringTable {
   count = 0
   readonly #text = new ByteWriter(512)
@@ -27,21 +32,23 @@ export class StringTable {
     return true
   }
 
+  /** Reads the slots of these hashes in one pass, so that the processor waits for several at once. */
+  prefetch(hashes: Int32Array, count: number): void {
+    const slots = this.#slots
+    const mask = slots.length - 2
+    if (slots.length > maxCachedSlots) for (let i = 0; i < count; i++) touched[0] ^= slots[(hashes[i] << 1) & mask]
+  }
+
   /** Returns -1 for an unknown string, unless it `adds` it. */
-  numberOf({ bytes, view }: Slab, start: number, end: number, adds: boolean): number {
-    let hash = end - start
-    let i = start
-    for (; i + 4 <= end; i += 4) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getInt32(i, true), 0x9e3779b1)
-    for (; i < end; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ bytes[i], 0x9e3779b1)
-    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
-    hash ^= hash >>> 15
+  numberOf(slab: Slab, start: number, end: number, adds: boolean, hash = hashOf(slab, start, end)): number {
+    const { view } = slab
     const slots = this.#slots
     const mask = slots.length - 2
     let at = (hash << 1) & mask
     for (; slots[at + 1] !== 0; at = (at + 2) & mask)
       if (slots[at] === hash && this.#equals(slots[at + 1] - 1, view, start, end)) return slots[at + 1] - 1
     if (!adds) return -1
-    this.#text.range(bytes, start, end)
+    this.#text.words(slab, start, end)
     slots[at] = hash
     slots[at + 1] = ++this.count
     if (this.count === this.#ends.length) this.#ends = withRoom(this.#ends, this.count + 1)
@@ -67,6 +74,15 @@ export class StringTable {
       slots[at + 1] = old[from + 1]
     }
   }
+}
+
+export function hashOf({ bytes, view }: Slab, start: number, end: number): number {
+  let hash = end - start
+  let i = start
+  for (; i + 4 <= end; i += 4) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getInt32(i, true), 0x9e3779b1)
+  for (; i < end; i++) hash = Math.imul(hash ^ (hash >>> 15) ^ bytes[i], 0x9e3779b1)
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+  return hash ^ (hash >>> 15)
 }
 
 /** Compares a range with one of the same length. */

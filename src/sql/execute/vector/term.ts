@@ -30,8 +30,6 @@ export type Shape =
       readonly code: FunctionCode
       readonly args: readonly Term[]
       readonly strict: boolean
-      /** Its result has a fixed width. */
-      readonly isScalar: boolean
     }
   /** A strict step. */
   | { readonly kind: 'map'; readonly map: (value: Value, x: Execution) => Value; readonly arg: Term }

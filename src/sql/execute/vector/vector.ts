@@ -10,6 +10,7 @@ import type { Slab } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Arena, noNulls, zeros } from './arena.ts'
+import { decodeTexts, isPlainText } from './stored-text.ts'
 
 /** The meaning of `numbers`. 'unknown': nobody has asked yet. 'other': some value has no such form. */
 export type NumberKind = 'number' | 'boolean' | 'decimal' | 'unknown' | 'other'
@@ -63,13 +64,18 @@ export class Vector {
   /** Returns all values. */
   boxed(): Value[] {
     if (this.values !== undefined) return this.values
-    const { count, entries, codes, numbers, nulls } = this
+    const { count, entries, codes, numbers, nulls, bytes } = this
     const out = newValues(count)
     if (entries !== undefined) {
       const from = entries.boxed()
       for (let i = 0; i < count; i++) out[i] = from[codes[i]]
     } else if (this.kind === 'number' && nulls === undefined) for (let i = 0; i < count; i++) out[i] = numbers[i]
-    else for (let i = 0; i < count; i++) out[i] = this.valueAt(i)
+    else if (bytes === undefined) for (let i = 0; i < count; i++) out[i] = this.valueAt(i)
+    else if (isPlainText(bytes.type)) decodeTexts(bytes, nulls, out)
+    else {
+      const { type, slabs, starts, ends } = bytes
+      for (let i = 0; i < count; i++) if (!nulls?.[i]) out[i] = type.decode(slabs[i].bytes, starts[i], ends[i])
+    }
     return (this.values = out)
   }
 

@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
 import { cachedParser } from '../../regexp/parse-cache.ts'
-import { scratch, takeBytes, utf8Bytes } from '../../types/scratch.ts'
+import { forNative, scratch, takeBytes, utf8Bytes } from '../../types/scratch.ts'
 import { formatHex, parseEscape, parseHex } from '../../types/string/bytea.ts'
 import { codePointLength, decodeLatin1 } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
@@ -27,7 +27,7 @@ function encode(bytes: Uint8Array, format: string): string {
 }
 
 function encodeBase64(bytes: Uint8Array): string {
-  const text: string = Buffer.prototype.base64Slice.call(bytes, 0, bytes.length)
+  const text: string = Buffer.prototype.base64Slice.call(forNative(bytes), 0, bytes.length)
   return text.length < 76 ? text : text.replace(/.{76}/g, '$&\n')
 }
 
@@ -115,11 +115,11 @@ const decoderOf = cachedParser((charset) => new TextDecoder(charset, { fatal: tr
 function fromCharset(bytes: Uint8Array, name: string, role = 'source '): string {
   const charset = charsetOf(name, role)
   if (charset === 'latin1') {
-    if (!bytes.includes(0)) return decodeLatin1(bytes)
+    if (!bytes.includes(0)) return decodeLatin1(forNative(bytes))
     throw new DbError('character_not_in_repertoire', 'invalid byte sequence for encoding "LATIN1": 0x00')
   }
   try {
-    const text = decoderOf(charset).decode(bytes)
+    const text = decoderOf(charset).decode(forNative(bytes))
     if (!text.includes('\0')) return text
   } catch (error) {
     if (!(error instanceof TypeError)) throw error
@@ -169,7 +169,7 @@ function bytesOf(text: string, encoding: 'latin1' | 'base64'): Uint8Array {
 
 /** The digest comes as a string, which Node.js makes faster than a Buffer. */
 export function digestOf(algorithm: string, data: string | Uint8Array): Uint8Array {
-  return bytesOf(hash(algorithm, data, 'binary'), 'latin1')
+  return bytesOf(hash(algorithm, typeof data === 'string' ? data : forNative(data), 'binary'), 'latin1')
 }
 
 function digest(algorithm: string): FunctionCode {
@@ -184,7 +184,7 @@ export const encodingCode: Record<string, FunctionCode> = {
   pg_convert: (bytes: Uint8Array, from: string, to: string) => toCharset(fromCharset(bytes, from), to),
   length_in_encoding: (bytes: Uint8Array, name: string) => codePointLength(fromCharset(bytes, name, '')),
   md5_text: (text: string) => hash('md5', text),
-  md5_bytea: (bytes: Uint8Array) => hash('md5', bytes),
+  md5_bytea: (bytes: Uint8Array) => hash('md5', forNative(bytes)),
   sha224_bytea: digest('sha224'),
   sha256_bytea: digest('sha256'),
   sha384_bytea: digest('sha384'),

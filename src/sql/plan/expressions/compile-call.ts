@@ -7,6 +7,7 @@
 import type { BindContext } from '../../bind/context.ts'
 import { inputSuspends } from '../../bind/domain-calls.ts'
 import { caughtInput, checkedInput } from '../../execute/user-calls.ts'
+import type { Shape } from '../../execute/vector/term.ts'
 import type { FunctionCode, FunctionRow } from '../../functions/function.ts'
 import type { Chain } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
@@ -175,11 +176,13 @@ function binaryCall(code: FunctionCode, left: Node, right: Node): Node {
   }
 }
 
-function anyCall(code: FunctionCode, args: readonly Node[]): Node {
-  const evals = args.map((n) => n.eval)
-  if (evals.length === 1) return { eval: (x) => code(evals[0](x), x.types) }
-  if (evals.length === 2) return { eval: (x) => code(evals[0](x), evals[1](x), x.types) }
-  return listCall(code, args, false)
+/** A call that also takes NULLs. */
+export function anyCall(code: FunctionCode, args: readonly Node[]): Node {
+  const [a, b] = args.map((n) => n.eval)
+  const shape: Shape = { kind: 'call', name: undefined, code, args, strict: false }
+  if (args.length === 1) return { eval: (x) => code(a(x), x.types), shape }
+  if (args.length === 2) return { eval: (x) => code(a(x), b(x), x.types), shape }
+  return { ...listCall(code, args, false), shape }
 }
 
 function listCall(code: FunctionCode, args: readonly Node[], strict: boolean): Node {

@@ -41,7 +41,7 @@ import type { PlanScope } from '../scope.ts'
 import { virtualValue } from '../virtual-columns.ts'
 import { callCaseRules, collatedCode, equalityType, foldingOf, orderedType, withInputCollation } from './collation.ts'
 import { buildAnyAll } from './compile-any.ts'
-import { callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
+import { anyCall, callNode, checkingDomains, compileChain, routineCall } from './compile-call.ts'
 import {
   compileArray,
   compileField,
@@ -61,7 +61,7 @@ import { noteSettingChanges } from './setting-changes.ts'
 import { hasSteadyParts, isSteady, oncePerExecution } from './steady.ts'
 import { compileSublink } from './sublink.ts'
 import { versionColumn, wholeKeyCtid } from './system-columns.ts'
-import { type PairTest, userOperatorSublink, userOperatorTest } from './user-operator.ts'
+import { userOperatorSublink, userOperatorTest } from './user-operator.ts'
 
 export interface Compiled {
   readonly eval: Eval
@@ -235,35 +235,22 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'isnull':
       return buildNullTest(expr, sub(expr.arg))
     case 'booltest': {
-      const a = sub(expr.arg).eval
       const wanted = expr.test === 'true' ? true : expr.test === 'false' ? false : null
-      const negated = expr.negated
-      return { eval: (x) => (a(x) === wanted) !== negated }
+      return anyCall((value) => (value === wanted) !== expr.negated, [sub(expr.arg)])
     }
-    case 'distinct': {
-      const equal = equalityTest(scope, expr, c)
-      const [l, r] = [sub(expr.left).eval, sub(expr.right).eval]
-      const negated = expr.negated
-      return {
-        eval: (x) => {
-          const a = l(x)
-          const b = r(x)
-          const isEqual = a === null || b === null ? a === b : equal(a, b, x)
-          return isEqual === null ? null : isEqual === negated
-        },
-      }
-    }
-    case 'nullif': {
-      const equal = equalityTest(scope, expr, c)
-      const [l, r] = [sub(expr.left).eval, sub(expr.right).eval]
-      return {
-        eval: (x) => {
-          const a = l(x)
-          const b = r(x)
-          return a !== null && b !== null && equal(a, b, x) ? null : a
-        },
-      }
-    }
+    case 'distinct':
+      return withEquality(scope, expr, c, sub, (equal) => (a, b, x) => {
+        const isEqual = a === null || b === null ? a === b : equal(a, b, x)
+        return isEqual === null ? null : isEqual === expr.negated
+      })
+    case 'nullif':
+      return withEquality(
+        scope,
+        expr,
+        c,
+        sub,
+        (equal) => (a, b, x) => (a !== null && b !== null && equal(a, b, x) ? null : a),
+      )
     case 'case':
       return buildCase(scope, expr, sub)
     case 'chain':
@@ -273,19 +260,12 @@ function buildKind(scope: PlanScope, expr: Expr, c: Collector, sub: Build): Node
     case 'coalesce':
       return buildCoalesce(expr.args.map(sub))
     case 'minmax': {
-      const args = expr.args.map((a) => sub(a).eval)
+      const args = expr.args.map(sub)
       const type = orderedType(scope, expr)
       const sign = expr.greatest ? 1 : -1
-      return {
-        eval: (x) => {
-          let best: Value = null
-          for (const a of args) {
-            const v = a(x)
-            if (v !== null && (best === null || type.compare(v, best) * sign > 0)) best = v
-          }
-          return best
-        },
-      }
+      const better = (a: Value, b: Value): Value =>
+        b !== null && (a === null || type.compare(b, a) * sign > 0) ? b : a
+      return anyCall(args.length === 2 ? better : (...values) => values.slice(0, -1).reduce(better), args)
     }
     case 'array':
       return compileArray(scope, expr, sub)
@@ -482,12 +462,19 @@ export function callable(
   return withRecordedCall(context, row, code)
 }
 
-function equalityTest(scope: PlanScope, expr: Distinct | NullIf, c: Collector): PairTest {
+/** @param make gets the test of equality. The last argument of its result is only passed on to that. */
+function withEquality(
+  scope: PlanScope,
+  expr: Distinct | NullIf,
+  c: Collector,
+  sub: Build,
+  make: (equal: FunctionCode) => FunctionCode,
+): Node {
   const args = [expr.left, expr.right] as const
   const own = userOperatorTest(scope, expr, args, c)
-  if (own !== undefined) return own
-  const code = callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, { args })
-  return (a, b, x) => code(a, b, x.types)
+  const code = make(own ?? callable(scope, expr.func, [expr.left.type, expr.right.type], 16, -1, { args }))
+  const [left, right] = args.map(sub)
+  return own === undefined ? anyCall(code, [left, right]) : { eval: (x) => code(left.eval(x), right.eval(x), x) }
 }
 
 export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector): Node {
@@ -534,15 +521,7 @@ export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector
   if (row.volatility === 'v') return c.once(guarded(node))
   const isUsual = code === plain && !(row.source.startsWith('text') && foldingOf(scope, expr.args) !== undefined)
   const name = isUsual ? row.source : undefined
-  if (!node.missing)
-    node.shape = {
-      kind: 'call',
-      name,
-      code,
-      args,
-      strict: row.strict,
-      isScalar: typeOf(scope, expr.type).storage !== 'bytes',
-    }
+  if (!node.missing) node.shape = { kind: 'call', name, code, args, strict: row.strict }
   return node
 }
 

@@ -5,10 +5,11 @@
  */
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { OwnedTransaction } from '../../../transaction/index.ts'
-import { Execution } from '../../execute/execution.ts'
+import { Execution, type Operator } from '../../execute/execution.ts'
 import { Delete } from '../../execute/modify/modify.ts'
 import { MovableRun } from '../../execute/operators/movable.ts'
 import { StatementDriver } from '../../execute/statement-driver.ts'
+import { ResultRows } from '../../execute/vector/result-rows.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
@@ -45,6 +46,8 @@ export class QueryRun extends StatementDriver {
   readonly #fields: readonly Field[] | undefined
   #stored: StoredResult | undefined
   #movable: MovableRun | undefined
+  /** Chosen by the execution's first `pull`. */
+  #source: Pick<Operator, 'next'> | undefined
   /** Rows that were sent when the client's last limit was reached. */
   #reported = 0
   /** The snapshot may be uncertain, so rows that leave could not be taken back. */
@@ -80,6 +83,7 @@ export class QueryRun extends StatementDriver {
     const plan = this.#plan
     const x = new Execution(plan.registers, this.#values, this.tx, session)
     this.#workBefore = session.work
+    this.#source = undefined
     x.isStatement = isStatement
     x.plan = plan
     x.startSlice()
@@ -133,14 +137,15 @@ export class QueryRun extends StatementDriver {
   pull(sink: RowSink, maxRows: number): Step {
     const { x, tx, rows: started } = this
     const session = this.#session
-    const { operator, fields, writes, builder } = this.#plan
+    const { fields, writes, builder } = this.#plan
     const keepsAll = this.isOptimistic || (maxRows > 0 ? writes : builder.reruns)
     if (started === 0 && (keepsAll || (maxRows === 0 && builder.locksRows))) this.#holds = true
     session.running = x
     if (this.held?.admit() === WAIT) return WAIT
     for (let count = 0; ; ) {
       const isUnseen = this.rows === 0 || this.#holds
-      const step = this.step(this.#movable ?? operator, isUnseen, isUnseen && tx.isolation === 'read committed')
+      this.#source ??= this.#sourceFor(sink, maxRows)
+      const step = this.step(this.#source, isUnseen, isUnseen && tx.isolation === 'read committed')
       if (step === WAIT) session.blocker = x.blocker
       if (step !== ROW) return step
       if (fields === undefined) continue
@@ -163,6 +168,16 @@ export class QueryRun extends StatementDriver {
       }
       if ((this.rows - started) % x.pace === 0 && x.spent) return YIELD
     }
+  }
+
+  #sourceFor(sink: RowSink, maxRows: number): Pick<Operator, 'next'> {
+    const { operator, fields, builder, estimatedRows } = this.#plan
+    const streams = maxRows === 0 && !this.#holds && !this.#mayBeUncertain && this.#stored === undefined
+    const isLong = estimatedRows >= knobs.minVectorEntries && fields !== undefined && !builder.hasEffects
+    const source =
+      streams && isLong && sink.takesSlices && operator.hasBatches ? new ResultRows(operator, fields) : operator
+    if (this.#movable !== undefined) this.#movable.source = source
+    return this.#movable ?? source
   }
 
   /** Returns a row in the slots that the sink expects. */

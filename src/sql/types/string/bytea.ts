@@ -8,7 +8,7 @@ import { compareBytes, DbError } from '../../../base/index.ts'
 import { type ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { BaseType, invalidSyntax } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
-import { utf8Bytes } from '../scratch.ts'
+import { forNative, utf8Bytes } from '../scratch.ts'
 import type { TypeContext } from '../type.ts'
 import type { ValueSlice } from '../value-slice.ts'
 import { decodeLatin1 } from './code-points.ts'
@@ -65,7 +65,7 @@ export function parseEscape(text: string): Uint8Array | undefined {
 }
 
 export function formatHex(value: Uint8Array): string {
-  return Buffer.prototype.hexSlice.call(value, 0, value.length)
+  return Buffer.prototype.hexSlice.call(forNative(value), 0, value.length)
 }
 
 function formatEscape(value: Uint8Array): string {
@@ -103,7 +103,7 @@ export class ByteaType extends BaseType {
   }
 
   override key(value: Uint8Array): string {
-    return decodeLatin1(value)
+    return decodeLatin1(forNative(value))
   }
 
   override encodeKey(value: Uint8Array, out: ByteWriter): void {

@@ -50,6 +50,8 @@ const isNearer = (a: Queued, b: Queued): boolean => a.distance < b.distance
 const queuedBytes = 200
 /** Estimate: beyond this row goal, a sort is cheaper. */
 const maxRowGoal = 10_000
+/** Estimate: the cost of a search's first candidates, in fetches. */
+const startupFetches = 600
 /** The exact plan takes over when it costs this many times the wasted fetches. Its own fetches are in key order, and cheaper. */
 const wasteFactor = 4
 
@@ -117,7 +119,7 @@ export abstract class DistanceScan extends FetchingScan {
    */
   protected *prefersExact(x: Execution, wasted: number): Steps<boolean> {
     const { total, exact } = this.options
-    const budget = 2 * Math.sqrt(Math.max(10, this.rowGoal) * total) + wasteFactor * wasted
+    const budget = startupFetches + 2 * Math.sqrt(Math.max(10, this.rowGoal) * total) + wasteFactor * wasted
     const { keys } = exact
     if (keys === undefined) return exact.fetches <= budget
     if (this.#counted < 0) {

@@ -210,5 +210,10 @@ export function coverRank(weights: Weights, vector: TsVector, { root }: TsQuery,
   const { words, index } = matchingWords(vector, root)
   const covers = coversOf(words, index)
   const score = covers.reduce((sum, cover) => sum + density(weights, cover), 0)
-  return normalized(score, normalization, { vector, base: Math.E, spacing: spacingOf(covers) }, (exact) => exact)
+  return normalized(
+    score,
+    normalization,
+    { vector, base: Math.E, spacing: normalization & 4 ? spacingOf(covers) : 1 },
+    (exact) => exact,
+  )
 }

@@ -29,7 +29,7 @@ function objectBytes(v: object): number {
   if (v instanceof SqlArray) return rowBytes(v.items)
   if (Array.isArray(v)) return rowBytes(v)
   if (v instanceof StoredObject) return 64 + v.end - v.start
-  if (v instanceof TsVector) return 64 + (v.stored?.length ?? 48 * v.length)
+  if (v instanceof TsVector) return 64 + (v.stored ? v.stored.end - v.stored.start : 48 * v.length)
   if (v instanceof JsonObject) return rowBytes(v.keys) + rowBytes(v.values)
   if (v instanceof SqlRecord) return rowBytes(v.values)
   return 24

@@ -3,7 +3,7 @@
  * entries stands once the walk has read a multiple of the entries that it took to find the last of them. So it stops early where
  * the nearest cells hold the nearest entries, and reads on where they are scattered.
  */
-import { END, heapPop, heapPush, knobs, ROW, WAIT, YIELD } from '../../../base/index.ts'
+import { END, heapPop, heapPush, heapReplaceTop, knobs, ROW, WAIT, YIELD } from '../../../base/index.ts'
 import { type EntryBatch, prefixSpan } from '../../../storage/index.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { RowKeys, rowKeyOf } from '../../execute/scan/key-scan.ts'
@@ -11,8 +11,8 @@ import type { IndexAccess } from '../../execute/tables.ts'
 import { checkSame } from '../../functions/extensions/float-vector.ts'
 import { halfvecOid } from '../../types/oids.ts'
 import type { Steps } from '../distance-scan.ts'
-import { childCell, childrenMark, fullCell, KnownCells, metricOf, rootCell, scaleOf, type Vector } from './cells.ts'
-import { type StoredDistance, storedDistance, storedRemoteness } from './stored-distance.ts'
+import { childCell, childrenMark, fullCell, KnownCells, metricOf, rootCell, type Vector } from './cells.ts'
+import { StoredDistance } from './stored-distance.ts'
 
 interface OpenCell {
   readonly key: Uint8Array
@@ -39,36 +39,35 @@ const maxEntriesPerTaken = 64
 const entryBytes = 64
 
 export class CellSearch {
-  /** By entry. Entries are numbered as they are read. */
+  /** By entry, and Infinity once it is released. Entries are numbered as they are read. */
   readonly distances: number[] = []
   readonly #cells: OpenCell[] = []
   readonly #keys = new RowKeys()
-  /** A binary heap of the entries that have not been taken. */
-  readonly #waiting: number[] = []
-  readonly #isNearer = (a: number, b: number): boolean => this.distances[a] < this.distances[b]
+  readonly #isFarther = (a: number, b: number): boolean => this.distances[a] > this.distances[b]
   /** A binary heap of the cells to visit. */
   readonly #open: OpenCell[]
   readonly #x: Execution
   readonly #storage: number
   readonly #vectorBytes: number
   readonly #distance: StoredDistance
-  readonly #remoteness: StoredDistance
+  /** Throws if the query has other dimensions than the index. */
+  readonly #check: () => void
   /** Relative to the default. */
   readonly #effort: number
+  /** While a round reads, a binary heap with the farthest of its entries on top. */
+  #nearest: number[] = []
   #taken = 0
   #memory = 0
 
   constructor(x: Execution, { info, codec }: IndexAccess, query: Vector) {
-    const metric = metricOf(info)
     const [setting, usual] = efforts[info.method]
     this.#x = x
     this.#storage = codec.storage
     this.#vectorBytes = 4 * info.columns[0].typmod
     const [{ typmod, type }] = info.columns
-    const mismatch = (): never =>
-      checkSame(query, new Float32Array(typmod), type === halfvecOid ? 'halfvec' : 'vector') as never
-    this.#distance = query.length === typmod ? storedDistance(metric, query) : mismatch
-    this.#remoteness = query.length === typmod ? storedRemoteness(metric, query, scaleOf(metric, query)) : mismatch
+    const indexed = query.length === typmod ? query : new Float32Array(typmod)
+    this.#check = () => checkSame(query, indexed, type === halfvecOid ? 'halfvec' : 'vector')
+    this.#distance = new StoredDistance(metricOf(info), indexed)
     this.#effort = x.session.numberSetting(setting) / usual
     this.#open = [{ key: rootCell(codec.storage), remoteness: 0 }]
   }
@@ -78,28 +77,27 @@ export class CellSearch {
     return this.distances.length
   }
 
-  /** Returns the next nearest entries in order: at least `wanted`, unless the index has no more. */
+  /** Returns the next nearest entries in order: at least `wanted`, unless the index has no more. It releases the previous ones. */
   *takeNearest(wanted: number): Steps<number[]> {
+    const { distances } = this
     const effort = this.#effort
     const size = Math.max(wanted, Math.ceil(minWatched * Math.sqrt(effort)))
-    const patience = 1 + Math.sqrt(effort)
     const most = effort * (maxEntries + maxEntriesPerTaken * (this.#taken + size))
-    for (let target = Math.max(effort * minEntries, this.#taken + size); ; ) {
-      while (this.count < target && this.#open.length > 0) yield* this.#visitNext(target)
-      const nearest: number[] = []
-      let last = 0
-      while (nearest.length < size && this.#waiting.length > 0) {
-        nearest.push(heapPop(this.#waiting, this.#isNearer)!)
-        last = Math.max(last, nearest.at(-1)!)
-        if ((nearest.length & 1023) === 0 && this.#x.spent) yield YIELD
-      }
-      target = Math.min(most, patience * last)
-      if (this.count >= target || this.#open.length === 0) {
-        this.#taken += nearest.length
-        return nearest
-      }
-      for (const entry of nearest) heapPush(this.#waiting, entry, this.#isNearer)
+    for (const entry of this.#nearest) distances[entry] = Number.POSITIVE_INFINITY
+    const nearest: number[] = (this.#nearest = [])
+    let target = Math.max(effort * minEntries, this.#taken + size)
+    for (let entry = 0; ; entry++) {
+      while (entry === distances.length && entry < target && this.#open.length > 0) yield* this.#visitNext(target)
+      if (entry === distances.length) break
+      if ((entry & 0x3fff) === 0x3fff && this.#x.spent) yield YIELD
+      const isFull = nearest.length === size
+      if (distances[entry] >= (isFull ? distances[nearest[0]] : Number.POSITIVE_INFINITY)) continue
+      if (isFull) heapReplaceTop(nearest, entry, this.#isFarther, undefined)
+      else heapPush(nearest, entry, this.#isFarther)
+      target = Math.max(target, Math.min(most, (1 + Math.sqrt(effort)) * entry))
     }
+    this.#taken += nearest.length
+    return nearest.sort((a, b) => distances[a] - distances[b])
   }
 
   *#visitNext(target: number): Steps {
@@ -134,18 +132,19 @@ export class CellSearch {
   }
 
   #read(cell: OpenCell, { slabs, slab, keyStart, valueStart, valueEnd, count }: EntryBatch): void {
+    this.#check()
     for (let i = 0; i < count; i++) {
-      const { bytes, view } = slabs[slab[i]]
+      const { bytes } = slabs[slab[i]]
       if (bytes[keyStart[i] + cell.key.length] === childrenMark) {
         for (let at = valueStart[i], child = 0; at < valueEnd[i]; at += this.#vectorBytes, child++) {
-          const remoteness = this.#remoteness(view, at)
+          const remoteness = this.#distance.toCentroid(bytes, at)
           heapPush(this.#open, { key: childCell(cell.key, child), remoteness }, isMorePromising)
         }
         continue
       }
       this.#cells.push(cell)
       this.#keys.add(bytes, valueStart[i] + this.#vectorBytes, valueEnd[i])
-      heapPush(this.#waiting, this.distances.push(this.#distance(view, valueStart[i])) - 1, this.#isNearer)
+      this.distances.push(this.#distance.toEntry(bytes, valueStart[i]))
     }
   }
 

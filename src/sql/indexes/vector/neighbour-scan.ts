@@ -2,7 +2,7 @@
  * Approximate nearest-neighbour search: takes the nearest entries from the cells (cell-search.ts), in rounds that grow while rows
  * are rejected or more are wanted. An entry that turns up after a farther row has been returned is lost.
  *
- * An entry whose row is gone or has another vector is at another distance than its row, and is skipped.
+ * A stale entry, whose row is gone or has another vector, is at another distance than its row. Maintenance removes it.
  */
 import { knobs, probe, requireOrderingThread } from '../../../base/index.ts'
 import type { Execution } from '../../execute/execution.ts'
@@ -14,6 +14,9 @@ import { metricOf, scaleOf, type Vector } from './cells.ts'
 const entriesPerFetch = 8
 /** Rejected rows between two comparisons with the exact plan. */
 const rejectionsPerCheck = 64
+
+/** Estimate: the relative error of an entry's distance. */
+const tolerance = 1e-4
 
 export class NeighbourScan extends DistanceScan {
   constructor(options: DistanceScanOptions) {
@@ -44,17 +47,20 @@ export class NeighbourScan extends DistanceScan {
       taken += entries.length
       const keys = entries.map((entry) => cells.rowKey(storage, entry))
       for (let i = 0; i < entries.length; i++) {
-        const distance = cells.distances[entries[i]]
-        if (distance < this.reached) continue
-        if (!Object.is(yield* this.measure(x, keys, i), distance)) cells.noteStale(entries[i])
-        else if (yield* this.isBeyondBounds(x)) return false
-        else if (!(yield* this.offer(x, distance)) && ++rejected % rejectionsPerCheck === 0) {
+        const distance = yield* this.measure(x, keys, i)
+        const isIndexed = typeof distance === 'number' && !Number.isNaN(distance)
+        const isCurrent =
+          isIndexed && Math.abs(distance - cells.distances[entries[i]]) <= tolerance * (0.1 + Math.abs(distance))
+        if (!isCurrent) cells.noteStale(entries[i])
+        if (!isIndexed || distance < this.reached) continue
+        if (isCurrent && (yield* this.isBeyondBounds(x))) return false
+        if (!(yield* this.offer(x, distance)) && ++rejected % rejectionsPerCheck === 0) {
           if (!(yield* this.prefersExact(x, rejected + cells.count / entriesPerFetch))) continue
           probe('neighbourSearchAbandoned')
           return true
         }
         // Until then, a later round may still add nearer rows.
-        if (this.hasEnough) yield* this.returnUpTo(x, distance)
+        if (isCurrent && this.hasEnough) yield* this.returnUpTo(x, distance)
       }
     }
     return true

@@ -42,7 +42,7 @@ test('keys sort as values compare', () => {
 test('binary forms that are no vectors', () => {
   const refused = (hex: string, code: string) => {
     const bytes = Buffer.from(hex, 'hex')
-    assert.throws(() => type.decode(bytes, 0, bytes.length), { code }, hex)
+    assert.throws(() => type.decode(bytes, 0, bytes.length, context), { code }, hex)
   }
   refused('00', 'protocol_violation')
   refused('00010000', 'protocol_violation')

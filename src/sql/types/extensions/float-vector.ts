@@ -12,6 +12,8 @@ import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType } from '../base-type.ts'
 import { formatFloat4, parseFloatText } from '../number/floats.ts'
+import { copyToShared, shared } from '../shared-buffer.ts'
+import type { TypeContext } from '../type.ts'
 
 export const maxDimensions = 16_000
 
@@ -57,6 +59,7 @@ function parseElement(element: string, plain: boolean, text: string): number {
   throw new DbError('invalid_text_representation', `invalid input syntax for type vector: "${text}"`)
 }
 
+const { swap32 } = Buffer.prototype
 const scratch = new DataView(new ArrayBuffer(4))
 
 export class FloatVectorType extends BaseType {
@@ -90,7 +93,7 @@ export class FloatVectorType extends BaseType {
     for (let i = 0; i < value.length; i++) out.f32(value[i])
   }
 
-  decode(bytes: Uint8Array, start: number, end: number): Float32Array {
+  decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Float32Array {
     const length = (bytes[start] << 8) | bytes[start + 1]
     if (end - start < 4 || end - start < 4 + 4 * length)
       throw new DbError('protocol_violation', 'insufficient data left in message')
@@ -98,13 +101,10 @@ export class FloatVectorType extends BaseType {
     checkDimensions(length)
     const unused = (bytes[start + 2] << 8) | bytes[start + 3]
     if (unused !== 0) throw new DbError('data_exception', `expected unused to be 0, not ${unused}`)
-    const out = new Float32Array(length)
-    const view = new DataView(bytes.buffer, bytes.byteOffset + start + 4, 4 * length)
-    for (let i = 0; i < length; i++) {
-      const value = view.getFloat32(4 * i)
-      if (value - value !== 0) throw notFinite(value)
-      out[i] = value
-    }
+    const at = copyToShared(bytes, start + 4, end)
+    swap32.call(new Uint8Array(shared.buffer, at, 4 * length))
+    const out = new Float32Array(shared.buffer, at, length)
+    if (client !== undefined) for (const value of out) if (!Number.isFinite(value)) throw notFinite(value)
     return out
   }
 

@@ -9,6 +9,7 @@ import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
 import { expectLength } from '../base-type.ts'
 import { formatFloat4 } from '../number/floats.ts'
+import { allocateShared, shared } from '../shared-buffer.ts'
 import { checkDimensions, FloatVectorType, notFinite } from './float-vector.ts'
 
 const infinityBits = 0x7c00
@@ -91,7 +92,8 @@ export class HalfVectorType extends FloatVectorType {
     checkDimensions(length, this.name)
     const unused = (bytes[start + 2] << 8) | bytes[start + 3]
     if (unused !== 0) throw new DbError('data_exception', `expected unused to be 0, not ${unused}`)
-    const out = new Float32Array(length)
+    const offset = allocateShared(4 * length)
+    const out = new Float32Array(shared.buffer, offset, length)
     for (let i = 0, at = start + 4; i < length; i++, at += 2) {
       out[i] = halfValue((bytes[at] << 8) | bytes[at + 1])
       if (!Number.isFinite(out[i])) throw notFinite(out[i], this.name)

@@ -8,9 +8,10 @@
  */
 
 import { knobs, reserve, withEffort } from '../../../base/index.ts'
-import { type ByteWriter, copyBytes } from '../../../encoding/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import { formatNumeric, Numeric, parseNumeric } from '../number/numeric.ts'
 import { scratch, takeText } from '../scratch.ts'
+import { copyToShared, shared } from '../shared-buffer.ts'
 import { decodeUtf8 } from '../string/code-points.ts'
 import { youngArray } from '../young-array.ts'
 import { formatJsonb, type Jsonb, JsonObject, jsonNull, quoteJson } from './jsonb.ts'
@@ -180,25 +181,9 @@ function numberAt(bytes: Uint8Array, start: number, end: number): Numeric {
 /** Reads a value that follows its version byte. It copies the bytes, which the storage engine reuses. */
 export function readStoredJsonb(bytes: Uint8Array, start: number, end: number): Jsonb {
   if (bytes[start] < arrayTag) return valueAt(bytes, start, end)
-  const length = end - start
-  if (length > sharedBytes / 8) {
-    const own = Buffer.allocUnsafeSlow(length)
-    copyBytes(bytes, start, end, own, 0)
-    return valueAt(own, 0, length)
-  }
-  if (sharedAt + length > sharedBytes) {
-    shared = Buffer.allocUnsafeSlow(sharedBytes)
-    sharedAt = 0
-  }
-  copyBytes(bytes, start, end, shared, sharedAt)
-  sharedAt += length
-  return valueAt(shared, sharedAt - length, sharedAt)
+  const at = copyToShared(bytes, start, end)
+  return valueAt(shared, at, at + end - start)
 }
-
-/** Small values share a buffer, because allocating one costs more than reading a field. */
-const sharedBytes = 8 * 1024
-let shared = Buffer.allocUnsafeSlow(sharedBytes)
-let sharedAt = 0
 
 /** Appends a value, without the version byte. */
 export function writeStoredJsonb(value: Jsonb, out: ByteWriter): void {

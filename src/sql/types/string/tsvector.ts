@@ -16,10 +16,11 @@ import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, readI32, zeroAt } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
 import { keyString } from '../scratch.ts'
+import { copyToShared, shared, sharedView } from '../shared-buffer.ts'
 import type { TypeContext } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 import { decodeText } from './client-text.ts'
-import { compareText, decodeLatin1, decodeUtf8, utf8Length } from './code-points.ts'
+import { compareText, decodeUtf8, utf8Length } from './code-points.ts'
 
 export const maxPosition = 16_383
 const maxPlaces = 255
@@ -38,22 +39,30 @@ export interface Lexeme {
 export class Term {
   readonly text: string
   readonly isPrefix: boolean
-  /** Its stored bytes, as latin1. */
-  readonly stored: string
+  readonly bytes: Uint8Array
+  /** The first four of them, padded with zeros. */
+  readonly head: number
 
   constructor(text: string, isPrefix: boolean) {
     this.text = text
     this.isPrefix = isPrefix
-    this.stored = Buffer.from(isPrefix ? text : `${text}\0`).toString('latin1')
+    this.bytes = Buffer.from(text)
+    this.head = Buffer.concat([this.bytes], 4).readUInt32BE()
   }
+}
+
+interface Stored {
+  readonly view: DataView
+  readonly bytes: Uint8Array
+  readonly start: number
+  readonly end: number
 }
 
 const noLexemes: readonly Lexeme[] = []
 
 /** A vector from a row keeps its stored form, in which terms are looked up. Only other uses decode its words. */
 export class TsVector {
-  /** The stored bytes, as latin1. */
-  readonly stored: string | undefined
+  readonly stored: Stored | undefined
   #words: readonly string[] | undefined
   #places: readonly (Places | undefined)[] | undefined
   #storedBytes = -1
@@ -62,7 +71,7 @@ export class TsVector {
   constructor(
     words: readonly string[] | undefined,
     places: readonly (Places | undefined)[] | undefined,
-    stored?: string,
+    stored?: Stored,
   ) {
     this.#words = words
     this.#places = places
@@ -78,8 +87,8 @@ export class TsVector {
   }
 
   #decoded(): TsVector {
-    const bytes = Buffer.from(this.stored!, 'latin1')
-    const vector = decodeVector(bytes, 0, bytes.length, undefined)
+    const { bytes, start, end } = this.stored!
+    const vector = decodeVector(bytes, start, end, undefined)
     this.#words = vector.words
     this.#places = vector.places
     return vector
@@ -87,7 +96,7 @@ export class TsVector {
 
   /** The number of words. */
   get length(): number {
-    return this.#words?.length ?? u16At(this.stored!, 0) * 0x10000 + u16At(this.stored!, 2)
+    return this.#words?.length ?? readI32(this.stored!.bytes, this.stored!.start)
   }
 
   /** The size of PostgreSQL's form without its header. It settles most comparisons. */
@@ -98,7 +107,7 @@ export class TsVector {
 
   /** Returns the lexemes that a term matches, in order. */
   lexemes(term: Term): readonly Lexeme[] {
-    if (this.stored !== undefined) return storedLexemes(this.stored, term.stored)
+    if (this.stored !== undefined) return storedLexemes(this.stored, term)
     const { words, places } = this
     const found: Lexeme[] = []
     let id = partitionPoint(0, words.length, (i) => compareText(words[i], term.text) < 0)
@@ -109,24 +118,32 @@ export class TsVector {
   }
 }
 
-const u16At = (stored: string, at: number): number => (stored.charCodeAt(at) << 8) | stored.charCodeAt(at + 1)
-
-/** A substring search finds the term, or shows that it is absent. Only a walk over the words shows that a hit begins one. */
-function storedLexemes(stored: string, term: string): readonly Lexeme[] {
-  charge(stored.length >> 5)
+/** Walks the words up to the term. UTF-8 sorts as the words do, and the zero that ends one sorts before any letter. */
+function storedLexemes({ bytes, view, start, end }: Stored, { bytes: term, head, isPrefix }: Term): readonly Lexeme[] {
+  charge((end - start) >> 5)
   let found: Lexeme[] | undefined
-  for (let at = 4, hit = stored.indexOf(term, at); hit >= 0; ) {
-    let end = at
-    while (stored.charCodeAt(end) > 0) end++
-    const next = end + 3 + 2 * u16At(stored, end + 1)
-    if (at === hit) {
-      const places: number[] = []
-      for (let i = end + 3; i < next; i += 2) places.push(u16At(stored, i))
-      found ??= []
-      found.push({ id: at, places: places.length === 0 ? undefined : places })
+  for (let at = start + 4; at < end; ) {
+    const id = at - start
+    let same = -1
+    if (view.getUint32(at) >= head) {
+      for (same = 0; same < term.length && bytes[at + same] === term[same]; ) same++
+      at += same
+      if (same < term.length ? bytes[at] > term[same] : !isPrefix && bytes[at] !== 0) break
     }
-    at = next
-    if (hit < at) hit = found === undefined ? stored.indexOf(term, at) : stored.startsWith(term, at) ? at : -1
+    // Four bytes at a time: the highest bit of each zero byte is set.
+    for (let zeros = 0; zeros === 0 && at < end; at += Math.clz32(zeros) >> 3) {
+      const word = view.getInt32(at)
+      zeros = ~(((word & 0x7f7f7f7f) + 0x7f7f7f7f) | word | 0x7f7f7f7f)
+    }
+    const count = (bytes[at + 1] << 8) | bytes[at + 2]
+    at += 3
+    if (same === term.length) {
+      const places: number[] = []
+      for (let i = at; i < at + 2 * count; i += 2) places.push((bytes[i] << 8) | bytes[i + 1])
+      found ??= []
+      found.push({ id, places: count === 0 ? undefined : places })
+    }
+    at += 2 * count
   }
   return found ?? noLexemes
 }
@@ -313,7 +330,8 @@ export class TsVectorType extends BaseType {
   }
 
   encode(value: TsVector, out: ByteWriter): void {
-    if (value.stored !== undefined) return out.raw(Buffer.from(value.stored, 'latin1'))
+    const { stored } = value
+    if (stored !== undefined) return out.range(stored.bytes, stored.start, stored.end)
     const { words, places } = value
     out.u32(words.length)
     for (let i = 0; i < words.length; i++) {
@@ -327,7 +345,8 @@ export class TsVectorType extends BaseType {
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TsVector {
     if (client !== undefined) return decodeVector(bytes, start, end, client)
-    return new TsVector(undefined, undefined, decodeLatin1(bytes, start, end))
+    const at = copyToShared(bytes, start, end)
+    return new TsVector(undefined, undefined, { bytes: shared, view: sharedView, start: at, end: at + end - start })
   }
 
   /** The order of `encodeKey`. */

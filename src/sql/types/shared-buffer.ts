@@ -1,0 +1,30 @@
+/** Space for decoded values. Small ones share a buffer, because allocating one costs more than decoding a value. */
+import { copyBytes } from '../../encoding/index.ts'
+
+/** Limit: a value keeps alive a buffer of this size, or of `valuesPerBuffer` times its own. */
+const sharedBytes = 8 * 1024
+const valuesPerBuffer = 8
+
+/** The buffer of the last allocation. */
+export let shared = Buffer.allocUnsafeSlow(sharedBytes)
+export let sharedView = new DataView(shared.buffer)
+let used = 0
+
+/** Returns the position in `shared` of so many bytes, which is a multiple of 4. A read of 4 bytes may overrun them. */
+export function allocateShared(length: number): number {
+  if (used + length + 4 > shared.length || shared.length > Math.max(sharedBytes, 2 * valuesPerBuffer * length)) {
+    shared = Buffer.allocUnsafeSlow(length > sharedBytes ? length + 4 : Math.max(sharedBytes, valuesPerBuffer * length))
+    sharedView = new DataView(shared.buffer)
+    used = 0
+  }
+  const at = used
+  used += (length + 3) & ~3
+  return at
+}
+
+/** Copies bytes that the storage engine reuses, and returns their position in `shared`. */
+export function copyToShared(bytes: Uint8Array, start: number, end: number): number {
+  const at = allocateShared(end - start)
+  copyBytes(bytes, start, end, shared, at)
+  return at
+}

@@ -79,6 +79,7 @@ for (const place of places)
     assert.ok((await work(4)) < 100, 'a small tenant reads only its own rows')
     for (const where of ['true', 'v <=> $1 < 1e-9', '1 - (v <=> $1) > 0.9999', '(select 1e-9) >= v <=> $1']) {
       const count = await work(1, where)
-      assert.ok(count < rows / 2, `${count} entries for ${where}`)
+      // Remote cursors read ahead, by up to 1,024 entries each.
+      assert.ok(count < (place === 'on one node' ? rows / 2 : rows / 2 + 2048), `${count} entries for ${where}`)
     }
   })

@@ -123,6 +123,8 @@ export class PlanBuilder {
   readonly partialQueries = new Set<Query>()
   /** The bodies of the table functions that may be inlined, by signature. The plan's locks cover their tables. */
   functionBodies: ReadonlyMap<string, Query> = noBodies
+  /** While one of two plans is made: the fraction of rows that each late range keeps (cost/late-ranges.ts). */
+  assumedRanges: ReadonlyMap<string, number> | undefined
   /** Counts the subqueries that were costed with join conditions or an order. */
   subqueryVariants = 0
 

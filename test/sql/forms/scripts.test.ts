@@ -72,6 +72,14 @@ const cases: Record<string, readonly [text: string, plain: string, role?: string
     'select id from sale where shop = 1 and at < 900 order by at desc, id desc limit 10',
     'ann',
   ],
+  'a range from a subquery': [
+    'select sum(cents) from sale where at > (select max(at) from sale) - 10',
+    'select sum(cents) from sale where at > 7990',
+  ],
+  'a page of a wide range from a subquery': [
+    'select id from sale where id > (select min(id) from sale) order by at desc limit 10',
+    newest,
+  ],
   'a negation': ['select sum(cents) from sale where not (cents / 100.0 > 50 or buyer <> 9)', ofBuyer],
   'a tie-breaker under a lock': [
     'select id from sale order by at, cents limit 5 for update skip locked',

@@ -30,7 +30,8 @@ import { startsWithFunction } from '../paths/like-prefix.ts'
 import type { PlanBuilder, PlanScope } from '../scope.ts'
 import { joinFraction, restOf, withSample } from './column-sample.ts'
 import { membershipFraction, searchFraction } from './element-estimate.ts'
-import { codeOf, type Foreseen, foresee, fractionByValues } from './foreseen-values.ts'
+import { foresee, fractionByValues } from './foreseen-values.ts'
+import { valueKey } from './late-ranges.ts'
 import { querySize } from './query-size.ts'
 import { conjunctionSelectivity } from './related-conditions.ts'
 
@@ -284,7 +285,12 @@ function of(scope: PlanScope, e: Expr): number {
     case 'anyall':
       return ofList(scope, e)
     case 'rowcompare':
-      return range(scope, { ...e, kind: 'func', func: e.funcs[0], args: [e.left[0], e.right[0]] }, e.test[0] === '<')
+      return range(
+        scope,
+        { ...e, kind: 'func', func: e.funcs[0], args: [e.left[0], e.right[0]] },
+        e.test[0] === '<',
+        true,
+      )
     case 'booltest':
       return e.negated === (e.test === 'false') ? of(scope, e.arg) : 1 - of(scope, e.arg)
     case 'var':
@@ -469,24 +475,31 @@ function frequencies(
 }
 
 /** @param less the comparison holds if its left side is the smaller one */
-function range(scope: PlanScope, comparison: Func, less: boolean): number {
-  const fraction = rangeFraction(scope, comparison, less)
-  return (fraction?.limit.varies === false ? fraction.of(codeOf(scope, fraction.limit)([])) : undefined) ?? rangeGuess
+function range(scope: PlanScope, comparison: Func, less: boolean, isAlone = false): number {
+  const end = rangeEnd(scope, comparison, less)
+  if (end === undefined) return rangeGuess
+  const { column, value, of: fractionAt } = end
+  const assumed = scope.builder.assumedRanges?.get(valueKey(scope, value))
+  // The ends of a range that vary are one assumption of the plan together (related-conditions.ts).
+  if (!isAlone && foresee(scope, value)?.varies) return rangeGuess
+  const key = `${column.relation}.${column.column} ${comparison.func} ${less}`
+  return assumed ?? fractionByValues(scope, key, column.rows, [value], fractionAt) ?? rangeGuess
 }
 
-export interface RangeFraction {
-  readonly limit: Foreseen
+/** An inequality between a column with statistics and a value. */
+export interface RangeEnd {
+  readonly column: ColumnRef
+  readonly value: Expr
+  /** Returns the fraction of rows that pass for a value. */
   of(limit: Value): number | undefined
 }
 
-/** The fraction of rows that pass an inequality between a column and a value, as a function of that value. */
-export function rangeFraction(scope: PlanScope, comparison: Func, less: boolean): RangeFraction | undefined {
+export function rangeEnd(scope: PlanScope, comparison: Func, less: boolean): RangeEnd | undefined {
   const side = comparison.args.findIndex((e) => subjectOf(scope, e) !== undefined)
-  const statistics = side < 0 ? undefined : subjectOf(scope, comparison.args[side])!.statistics
+  const subject = side < 0 ? undefined : subjectOf(scope, comparison.args[side])
+  const statistics = subject?.statistics
   if (statistics === undefined || comparison.func >= firstUserOid) return undefined
   const [column, other] = [comparison.args[side], comparison.args[1 - side]]
-  const foreseen = foresee(scope, other)
-  if (foreseen === undefined) return undefined
   const code = callable(
     scope,
     comparison.func,
@@ -497,7 +510,8 @@ export function rangeFraction(scope: PlanScope, comparison: Func, less: boolean)
   const { types } = scope.builder.context
   const isComparable = other.type === column.type || (isInteger(other.type) && isInteger(column.type))
   return {
-    limit: foreseen,
+    column: subject!,
+    value: other,
     of: (limit) => {
       if (limit === undefined) return undefined
       const test = (value: Value): boolean =>

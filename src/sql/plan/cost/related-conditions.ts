@@ -10,7 +10,7 @@ import { exprKey } from '../../bind/scope.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Func } from '../../query.ts'
 import { type Condition, type Rel, relsOf } from '../joins/rel.ts'
-import { type ColumnRef, rangeFraction, rangeGuess, selectivity, subjectOf } from './estimate.ts'
+import { type ColumnRef, rangeEnd, rangeGuess, selectivity, subjectOf } from './estimate.ts'
 import { foresee, fractionByValues } from './foreseen-values.ts'
 
 /** PostgreSQL's guess for a range whose ends are unknown. */
@@ -120,13 +120,13 @@ function rangeByValues(column: ColumnRef, ends: readonly Comparison[]): number |
   if (!ends.some(varies)) return undefined
   const fractions = ends.flatMap(
     ({ condition: c }) =>
-      rangeFraction(c.scope, c.expr as Func, operatorByOid((c.expr as Func).operator!)!.name[0] === '<') ?? [],
+      rangeEnd(c.scope, c.expr as Func, operatorByOid((c.expr as Func).operator!)!.name[0] === '<') ?? [],
   )
   if (fractions.length < ends.length) return undefined
   const present = 1 - column.statistics.nullFraction
   const kindsOfEnds = ends.map(({ kind }) => kind)
   const key = `${column.relation}.${column.column} ${kindsOfEnds}`
-  const operands = fractions.map(({ limit }) => limit.expr)
+  const operands = fractions.map(({ value }) => value)
   return fractionByValues(scope, key, column.rows, operands, (...limits) => {
     const kept = { lower: present, upper: present, equal: present }
     for (const [i, kind] of kindsOfEnds.entries()) {

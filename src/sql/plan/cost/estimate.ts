@@ -308,7 +308,10 @@ function of(scope: PlanScope, e: Expr): number {
 
 /** In `current_setting('app.role') = 'admin' OR tenant = …`, the first alternative keeps all rows or none. */
 function ofAlternative(scope: PlanScope, e: Expr): number {
-  return fractionByValues(scope, 'is true', knobs.minSampledRows, [e], Number) ?? of(scope, e)
+  return (
+    fractionByValues(scope, 'is true', knobs.minSampledRows, [e], Number) ??
+    conjunctionSelectivity([condition(scope, e)])
+  )
 }
 
 /** About how many items an array has. */

@@ -15,6 +15,7 @@ const extended = [
   'test/sql/functions/functions.test.ts',
   'test/sql/differential/differential.test.ts',
   'test/sql/differential/extremes.test.ts',
+  'test/sql/forms/forms.test.ts',
   'test/sim/swarm.test.ts',
   'test/sim/live/generated.test.ts',
   'test/sim/operations/everything.test.ts',

@@ -64,6 +64,28 @@ export const oraclePlants: readonly Plant[] = [
     guards: /fuzzer standalone tiny/,
   },
   {
+    name: 'negation-hides-index',
+    breaks: 'NOT stays above the comparisons that an index could serve',
+    edits: [{ file: 'sql/plan/normalize/conditions.ts', find: '  pushNot,\n', replace: '' }],
+    wishes: {},
+    test: 'test/sql/forms/forms.test.ts',
+    guards: /equivalent forms/,
+  },
+  {
+    name: 'filter-passes-limit',
+    breaks: "a filter is tested below a subquery's LIMIT",
+    edits: [
+      {
+        file: 'sql/plan/normalize/push-down.ts',
+        find: ' || query.limit !== undefined || query.offset !== undefined',
+        replace: '',
+      },
+    ],
+    wishes: {},
+    test: 'test/sql/forms/nested.test.ts',
+    guards: /nested queries/,
+  },
+  {
     name: 'cached-plan-fits-all',
     breaks: 'a cached plan is reused although its assumptions fail',
     edits: [{ file: 'sql/plan/plan-cache.ts', find: '!holds(values)', replace: 'false' }],
@@ -168,21 +190,6 @@ export const oraclePlants: readonly Plant[] = [
     wishes: {},
     test: 'test/sql/modes/histories.test.ts',
     guards: /three stream sites/,
-  },
-  {
-    name: 'local-view-freezes',
-    breaks: 'One extreme value stops the view of a merging table, whose readers then miss every later write.',
-    edits: [
-      { file: 'events/local-tables/rows-view.ts', find: '!isStorable(columns[name], 2)', replace: 'false' },
-      {
-        file: 'events/store/views/running-view.ts',
-        find: 'note === undefined || view.#failure !== undefined',
-        replace: 'note === undefined',
-      },
-    ],
-    wishes: {},
-    test: 'test/sql/modes/histories.test.ts',
-    guards: /extreme values .* local table/,
   },
   {
     name: 'stale-column-lists',

@@ -3,7 +3,6 @@
  * a slow execution asks for it in the next execution of the same fingerprint.
  */
 import { DbError } from '../../base/index.ts'
-import type { Clock } from '../../io/index.ts'
 import { hideStrings, mayHoldCredentials, redactStatement } from '../../monitoring/statement-masking.ts'
 import { instrument, type Measured } from '../../sql/commands/instrument.ts'
 import { PlanReport } from '../../sql/commands/plan-report.ts'
@@ -25,8 +24,6 @@ const maxPerSecond = 20
 const maxPlanLength = 16_384
 /** A fingerprint is analyzed, and written to the node's log, at most this often. */
 const repeatMicros = 60_000_000
-
-const stoppedClock: Clock = { wallMicros: () => 0, monotonicMicros: () => 0 }
 
 export interface SlowQuery {
   readonly wallMicros: number
@@ -72,7 +69,7 @@ export class SlowQueryLog implements SlowQuerySink {
 
   analyze(plan: Plan): void {
     const roots = [plan.operator, ...plan.builder.subplans.map((subplan) => subplan.plan)]
-    this.#measured.set(plan, instrument(roots, stoppedClock))
+    this.#measured.set(plan, instrument(roots))
   }
 
   record(execution: SlowExecution): void {

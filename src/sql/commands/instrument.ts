@@ -31,28 +31,33 @@ export interface Measured {
 }
 
 /** @param totals the store's counts, if the operators' shares are wanted */
-export function instrument(roots: readonly Operator[], clock: Clock, timing = true, totals?: ReadCounts): Measured {
+export function instrument(roots: readonly Operator[], clock?: Clock, timing = true, totals?: ReadCounts): Measured {
   const counts = new Map<Operator, Counts>()
   const wrap = (operator: Operator): void => {
     const reads = { blocksHit: 0, blocksRead: 0, bytesDecoded: 0, versionsSkipped: 0 }
     const c: Counts = { rows: 0, loops: 0, micros: 0, startupMicros: 0, rejected: 0, reads }
     counts.set(operator, c)
     const open = operator.open.bind(operator)
+    const own = operator instanceof LateRegisters ? operator.source : operator
+    /** Counts the rows that batches drop. */
+    const rejecter = own instanceof Filter ? own : own instanceof TableScan ? own.options.batch : undefined
     let starting = true
     let running = false
-    const timed = <T>(run: () => T): T => {
+    const timed = <T>(run: (x: Execution) => T, x: Execution): T => {
       running = true
-      const rejected = rejectedInBatches(operator)
+      const rejected = rejecter?.rejected ?? 0
       if (totals !== undefined) addReads(reads, totals, -1)
-      const before = clock.monotonicMicros()
+      const before = clock?.monotonicMicros() ?? 0
       try {
-        return run()
+        return run(x)
       } finally {
         running = false
-        c.rejected += rejectedInBatches(operator) - rejected
-        const spent = clock.monotonicMicros() - before
-        c.micros += spent
-        if (starting) c.startupMicros += spent
+        if (rejecter !== undefined) c.rejected += rejecter.rejected - rejected
+        if (clock !== undefined) {
+          const spent = clock.monotonicMicros() - before
+          c.micros += spent
+          if (starting) c.startupMicros += spent
+        }
         if (totals !== undefined) addReads(reads, totals, 1)
       }
     }
@@ -60,14 +65,14 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
       if (isDry(x)) return open(x)
       c.loops++
       starting = true
-      timed(() => open(x))
+      timed(open, x)
     }
     const counted =
       (take: (x: Execution) => Step, rows: () => number) =>
       (x: Execution): Step => {
         // An operator's `next` may call its own `nextBatch`.
-        if (isDry(x) || running) return take(x)
-        const step = timed(() => take(x))
+        if (running || isDry(x)) return take(x)
+        const step = timed(take, x)
         if (step === ROW) c.rows += rows()
         if (step === ROW || step === END) starting = false
         return step
@@ -80,7 +85,7 @@ export function instrument(roots: readonly Operator[], clock: Clock, timing = tr
       c.rows += skipped
       return skipped
     }
-    countRejected(operator instanceof LateRegisters ? operator.source : operator, c)
+    countRejected(own, c)
     if (operator instanceof Sort) operator.reports = true
     if (operator instanceof Gather) operator.analyze = timing ? 'timing' : 'rows'
     for (const input of operator.possibleInputs()) wrap(input)
@@ -94,11 +99,6 @@ function addReads(to: ReadCounts, from: ReadCounts, sign: 1 | -1): void {
   to.blocksRead += sign * from.blocksRead
   to.bytesDecoded += sign * from.bytesDecoded
   to.versionsSkipped += sign * from.versionsSkipped
-}
-
-function rejectedInBatches(operator: Operator): number {
-  const own = operator instanceof LateRegisters ? operator.source : operator
-  return own instanceof Filter ? own.rejected : own instanceof TableScan ? (own.options.batch?.rejected ?? 0) : 0
 }
 
 /** Counts the rows that fail the operator's condition, where it tests them one at a time. */

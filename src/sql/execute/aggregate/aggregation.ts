@@ -57,6 +57,8 @@ export class Aggregation extends BatchOperator {
   #complete = 0
   /** The set whose groups are being returned. */
   #set = 0
+  #workMemory = 0
+  /** The size at which groups spill. */
   #limit = 0
   #bytes = 0
   /** Aggregates the groups that had no room. */
@@ -116,7 +118,8 @@ export class Aggregation extends BatchOperator {
     this.#groups = this.#layouts.map((layout) => new Groups(x, layout))
     // A group that had no room could come gathered later, and would be there twice.
     const spills = keys.length > 0 && !sorted && gathering === undefined
-    this.#limit = spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
+    this.#workMemory = x.session.cachedSettings.workMemory
+    this.#limit = spills ? this.#workMemory : Number.POSITIVE_INFINITY
     this.#isReading = true
     this.#reader.open(x)
   }
@@ -158,7 +161,7 @@ export class Aggregation extends BatchOperator {
   /** Takes the next rows of the input. Returns ROW if there were some. */
   #read(x: Execution): Step {
     if (this.#suspends) for (const groups of this.#groups) for (const one of groups.aggregators) one.catchUp()
-    if (this.#bytes > x.session.cachedSettings.workMemory && this.#spillDistinct(x)) return WAIT
+    if (this.#bytes > this.#workMemory && this.#spillDistinct(x)) return WAIT
     if (this.#pending === undefined) {
       const step = this.#reader.nextBatch(x)
       if (step !== ROW) return step
@@ -333,8 +336,8 @@ export class Aggregation extends BatchOperator {
     this.dropBatch()
     this.#arena.release()
     for (const groups of this.#groups) groups.release()
-    this.#groups = []
-    this.#unmatched = []
+    if (this.#groups.length > 0) this.#groups = []
+    if (this.#unmatched.length > 0) this.#unmatched = []
     this.#pending = this.#rest = undefined
     this.#singles = this.#complete = this.#set = 0
     x.shrink(this.#bytes)

@@ -89,19 +89,31 @@ type Loop = (
 ) => void
 
 const loops = new Map<Accumulator, Loop>()
+const someGroups = zeros.map((_, i) => i >> 4)
 
 function loopOf(accumulator: Accumulator): Loop {
   let loop = loops.get(accumulator)
   if (loop === undefined) {
+    const { initial, source: step, result } = accumulator
+    const load = initial.map((_, k) => `s${k} = acc[at + ${k}]`)
+    const store = initial.map((_, k) => `acc[at + ${k}] = s${k}`)
+    // A state stays in registers while its group repeats. Otherwise each row would wait for the store of the one before.
     const source = `return function accumulate(acc, wide, groups, count, values, nulls) {
+      let at = groups[0] * ${initial.length}, ${load}
       for (let i = 0; i < count; i++) {
         if (nulls[i] !== 0) continue
-        const at = groups[i] * ${accumulator.initial.length}
-        ${accumulator.source('at', 'values[i]')}
+        if (groups[i] * ${initial.length} !== at) {
+          ${store}
+          at = groups[i] * ${initial.length}
+          ${load}
+        }
+        const value = ${result === 'count' ? 0 : 'values[i]'}
+        ${step}
       }
+      ${store}
     }`
     loop = new Function('carry', 'overflowed', 'addSquare', source)(carry, overflowed, addSquare) as Loop
-    loop(fractions.slice(), new Map(), zeros, fractions.length, fractions, noNulls)
+    loop(fractions.slice(), new Map(), someGroups, fractions.length, fractions, noNulls)
     loops.set(accumulator, loop)
   }
   return loop

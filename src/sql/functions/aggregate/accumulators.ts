@@ -25,10 +25,10 @@ export interface Accumulator {
   /** Set if the first double is the result. A value is NULL if the second is 0, or if it is NaN and there is no second. */
   readonly result?: 'count' | 'value'
   /**
-   * Source that takes a value (a finite double that is exact, or ±Infinity of a date or float) into `acc` at `at`; `value`
-   * and `at` are pure expressions. It may use `carry`, `addSquare` and `overflowed` below, and `wide`.
+   * Source that takes `value` (a finite double that is exact, or ±Infinity of a date or float) into the variables `s0` to `s2`,
+   * which stand for the doubles of `acc` from `at` on. It may use `carry`, `addSquare` and `overflowed` below, and `wide`.
    */
-  source(at: string, value: string): string
+  readonly source: string
   /** The same for any value but null. Raises what the plain aggregate's step raises. */
   take(acc: Float64Array, at: number, wide: Wide, value: Value): void
   /** Writes what was taken into a fresh state of the plain aggregate. */
@@ -51,7 +51,7 @@ export function overflowed(sum: number, value: number): void {
 const count: Accumulator = {
   initial: [0],
   result: 'count',
-  source: (at) => `acc[${at}] += 1`,
+  source: 's0 += 1',
   take(acc, at) {
     acc[at]++
   },
@@ -64,11 +64,13 @@ function integerSum(result: Accumulator['result'], save: Accumulator['save']): A
   return {
     result,
     initial: [0, 0],
-    source: (at, value) =>
-      `const sum = acc[${at}] + ${value}
-       if (sum > ${most} || sum < -${most}) carry(wide, acc, ${at}, ${value})
-       else acc[${at}] = sum
-       acc[${at} + 1] += 1`,
+    source: `if (Math.abs(s0 + value) <= ${most}) s0 += value
+      else {
+        acc[at] = s0
+        carry(wide, acc, at, value)
+        s0 = acc[at]
+      }
+      s1 += 1`,
     take(acc, at, wide, value) {
       const sum = typeof value === 'number' ? acc[at] + value : Number.NaN
       if (Number.isSafeInteger(sum)) acc[at] = sum
@@ -94,15 +96,13 @@ export const exactSum = integerSum(undefined, (acc, at, wide, state) => {
 })
 
 function floatSum(single: boolean): Accumulator {
-  const rounded = (sum: string) => (single ? `Math.fround(${sum})` : sum)
   return {
     initial: [0, 0],
     result: 'value',
-    source: (at, value) =>
-      `const sum = acc[${at} + 1] === 0 ? ${value} : ${rounded(`acc[${at}] + ${value}`)}
-       if (sum - sum !== 0) overflowed(acc[${at}], ${value})
-       acc[${at}] = sum
-       acc[${at} + 1] += 1`,
+    source: `const sum = s1 === 0 ? value : ${single ? 'Math.fround' : ''}(s0 + value)
+      if (sum - sum !== 0) overflowed(s0, value)
+      s0 = sum
+      s1 += 1`,
     take(acc, at, _wide, value: number) {
       const first = acc[at + 1] === 0
       const sum = first ? value : single ? Math.fround(acc[at] + value) : acc[at] + value
@@ -123,7 +123,7 @@ function extreme(largest: boolean): Accumulator {
   return {
     initial: [Number.NaN],
     result: 'value',
-    source: (at, value) => `if (!(${value} ${largest ? '<=' : '>='} acc[${at}])) acc[${at}] = ${value}`,
+    source: `if (!(value ${largest ? '<=' : '>='} s0)) s0 = value`,
     take(acc, at, wide, value: number | bigint) {
       if (typeof value === 'number') {
         if (Number.isNaN(acc[at]) || beats(value, acc[at])) acc[at] = value
@@ -144,11 +144,8 @@ function extreme(largest: boolean): Accumulator {
 function floatExtreme(largest: boolean): Accumulator {
   return {
     initial: [0, 0],
-    source: (at, value) =>
-      `if (${largest ? `${value} >= acc[${at}]` : `!(${value} > acc[${at}])`} || acc[${at} + 1] === 0) {
-         acc[${at}] = ${value}
-         acc[${at} + 1] = 1
-       }`,
+    source: `if (${largest ? 'value >= s0' : '!(value > s0)'} || s1 === 0) s0 = value
+      s1 = 1`,
     take(acc, at, _wide, value: number) {
       const replaces = Number.isNaN(value) ? largest : largest ? value >= acc[at] : !(value > acc[at])
       if (replaces || acc[at + 1] === 0) acc[at] = value
@@ -166,11 +163,13 @@ function floatExtreme(largest: boolean): Accumulator {
  */
 const floatAverage: Accumulator = {
   initial: [0, 0, 0],
-  source: (at, value) =>
-    `const n = acc[${at}] + 1, sum = acc[${at} + 1] + ${value}
-     if (!(Math.abs(${value}) + Math.abs(sum) < 1e100)) addSquare(acc, ${at}, ${value})
-     acc[${at}] = n
-     acc[${at} + 1] = sum`,
+  source: `if (!(Math.abs(value) + Math.abs(s1 + value) < 1e100)) {
+      acc.set([s0, s1, s2], at)
+      addSquare(acc, at, value)
+      s2 = acc[at + 2]
+    }
+    s0 += 1
+    s1 += value`,
   take(acc, at, _wide, value: number) {
     addSquare(acc, at, value)
     acc[at]++

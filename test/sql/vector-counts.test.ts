@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
-import { numericOid, textOid } from '../../src/sql/types/oids.ts'
+import { int4Oid, numericOid, textOid } from '../../src/sql/types/oids.ts'
 import { builtinType } from '../../src/sql/types/registry.ts'
 import { StoredColumns } from '../../src/storage/lsm/columnar/stored-columns.ts'
 
@@ -50,6 +50,18 @@ test('a function of a dictionary column runs for its entries, and sums and keys 
   assert.equal(await value('select count(distinct note), sum(price * 2) > 0 from sale'), `${rows},true`)
   assert.ok(texts.callCount() < rows / 20, `${texts.callCount()} texts`)
   assert.equal(numerics.callCount(), 0)
+})
+
+test('a function of a few integers runs for each of them, and ranges come before other safe tests', async (t) => {
+  const integers = t.mock.method(builtinType(int4Oid), 'format')
+  assert.equal(
+    await value('select max(length(nullif(day, 7)::text)), count(nullif(day, 7)::text) from sale'),
+    '3,19900',
+  )
+  assert.ok(integers.mock.callCount() < rows / 10, `${integers.mock.callCount()} calls`)
+  const columns = t.mock.method(StoredColumns.prototype, 'column').mock
+  assert.equal(await value("select count(*) from sale where region in ('region 1', 'region 2') and day = 50"), '50')
+  assert.ok(columns.calls.filter((call) => call.arguments[0] === 2).length <= 4)
 })
 
 test('blocks outside a range give none of their other columns', async (t) => {

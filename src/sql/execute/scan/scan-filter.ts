@@ -23,6 +23,7 @@ interface Range {
 
 const mirrored: Readonly<Record<string, string>> = { eq: 'eq', lt: 'gt', le: 'ge', gt: 'lt', ge: 'le' }
 const comparison = /^(?:int\d+|numeric_|date_|time_|timestamp_)(eq|lt|le|gt|ge)$/
+const safeCall = /^(int\d+|numeric_|date_|time_|timestamp_|float\d+|bool|uuid_|text|bpchar)(eq|ne|lt|le|gt|ge)$/
 
 export class ScanFilter {
   readonly tests: readonly Expression[]
@@ -36,7 +37,7 @@ export class ScanFilter {
   /** Counts the rows that it has dropped. */
   rejected = 0
   #ranges: readonly Range[] | undefined
-  /** The tests after those of the ranges. */
+  /** The tests that are in no range. */
   #others: readonly Expression[] = []
 
   constructor(tests: readonly Expression[], later: readonly Expression[] | undefined, readsSession: boolean) {
@@ -53,7 +54,7 @@ export class ScanFilter {
   apply(x: Execution, all: StoredBatch): Batch {
     if (this.#ranges === undefined) {
       this.#ranges = leadingRanges(this.tests)
-      this.#others = this.tests.slice(this.#ranges.reduce((count, range) => count + range.tests.length, 0))
+      this.#others = this.tests.filter((test) => !this.#ranges!.some((range) => range.tests.includes(test)))
     }
     let stored = all
     let tests = this.#others
@@ -94,17 +95,28 @@ function within(x: Execution, batch: StoredBatch, { register, bounds }: Range): 
   return batch.within(register, low, high, scale)
 }
 
-/** These cannot fail, so their order is free. It stops at any other test, whose errors a later one must not hide. */
+const isKnown = (term: Term): boolean => term.constant !== undefined || term.parameter === true
+
+function cannotFail(term: Term): boolean {
+  const { shape } = term
+  if (shape === undefined) return isKnown(term) || term.register !== undefined
+  if (shape.kind === 'call') return safeCall.test(shape.name ?? '') && shape.args.every(cannotFail)
+  if (shape.kind === 'in') return isKnown(shape.list) && cannotFail(shape.arg)
+  if (shape.kind === 'and' || shape.kind === 'or') return shape.args.every(cannotFail)
+  return (shape.kind === 'not' || shape.kind === 'null' || shape.kind === 'not null') && cannotFail(shape.arg)
+}
+
+/** Ranges are tested first, because they need no vector. It stops at a test that may fail, whose errors a later one must not hide. */
 function leadingRanges(tests: readonly Expression[]): Range[] {
   const ranges = new Map<number, Range>()
-  const isKnown = (term: Term): boolean => term.constant !== undefined || term.parameter === true
   for (const expression of tests) {
-    const shape = expression.term?.shape
+    if (!cannotFail(expression.term!)) break
+    const { shape } = expression.term!
     const test = shape?.kind === 'call' ? comparison.exec(shape.name ?? '')?.[1] : undefined
-    if (shape?.kind !== 'call' || test === undefined) break
+    if (shape?.kind !== 'call' || test === undefined) continue
     const isMirrored = isKnown(shape.args[0])
     const [{ register }, value] = isMirrored ? shape.args.toReversed() : shape.args
-    if (register === undefined || !isKnown(value)) break
+    if (register === undefined || !isKnown(value)) continue
     const range = getOrInsert(ranges, register, () => ({ register, tests: [], bounds: [] }))
     range.tests.push(expression)
     range.bounds.push({ value, test: isMirrored ? mirrored[test] : test })

@@ -6,11 +6,17 @@ import type { Value } from '../../types/type.ts'
 import { type Arena, ascending } from './arena.ts'
 import { constantVector, takeIntegers, type Vector } from './vector.ts'
 
+interface Loaded {
+  readonly register: number
+  readonly vector: Vector
+  readonly next: Loaded | undefined
+}
+
 export abstract class Batch {
   readonly count: number
   readonly arena: Arena
-  readonly #registers: number[] = []
-  readonly #vectors: Vector[] = []
+  /** The columns that have been loaded, newest first. */
+  #loaded: Loaded | undefined = undefined
 
   constructor(count: number, arena: Arena) {
     this.count = count
@@ -22,16 +28,15 @@ export abstract class Batch {
     let vector = this.cached(register)
     if (vector === undefined) {
       vector = this.load(register)
-      this.#registers.push(register)
-      this.#vectors.push(vector)
+      this.#loaded = { register, vector, next: this.#loaded }
     }
     return vector
   }
 
   cached(register: number): Vector | undefined {
-    const registers = this.#registers
-    for (let i = 0; i < registers.length; i++) if (registers[i] === register) return this.#vectors[i]
-    return undefined
+    let loaded = this.#loaded
+    while (loaded !== undefined && loaded.register !== register) loaded = loaded.next
+    return loaded?.vector
   }
 
   protected abstract load(register: number): Vector

@@ -1,8 +1,9 @@
-/** Calls a function for the rows of vectors. If only one argument varies, it is called once for each of its dictionary entries. */
+/** Calls a function for the rows of vectors. If only one argument varies, it is called once for each of its dictionary entries, or of its few integers. */
 import { DbError, knobs } from '../../../base/index.ts'
 import type { FunctionCode } from '../../functions/function.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
+import type { Batch } from './batch.ts'
 import { codedVector, newValues, type Vector, valueVector } from './vector.ts'
 
 /** Makes the caller compute the batch row by row. It reaches no user. */
@@ -11,14 +12,13 @@ const tooLarge = new DbError('internal_error', 'the values of a batch are too la
 /** Takes the values of each argument, and their count. A constant has only one value. */
 type Rows = (args: readonly (readonly Value[])[], count: number) => Value[]
 
-export function forRows(args: readonly Vector[], count: number, compute: Rows): Vector {
+export function forRows(args: readonly Vector[], { count, arena }: Batch, compute: Rows): Vector {
   const varying = args.filter((arg) => !arg.isConstant)
   const [first = args[0]] = varying
-  const isCoded = first?.entries !== undefined && varying.every((arg) => arg === first)
-  const vectors = args.map((arg) => (isCoded || arg.isConstant ? arg.entries! : arg))
-  const columns = vectors.map((vector) => vector.boxed())
-  if (!isCoded) return valueVector(compute(columns, count))
-  return codedVector(valueVector(compute(columns, first.entries!.count)), first.codes, count)
+  const coded = first !== undefined && varying.every((arg) => arg === first) ? first.coded(arena) : undefined
+  const columns = args.map((arg) => (arg.isConstant ? arg.entries! : (coded?.entries ?? arg)).boxed())
+  if (coded === undefined) return valueVector(compute(columns, count))
+  return codedVector(valueVector(compute(columns, coded.entries!.count)), coded.codes, count)
 }
 
 /** Returns the index mask that repeats a constant. */
@@ -37,10 +37,10 @@ export function withResult(bytes: number, result: Value): number {
 export function call(
   { code, strict }: { readonly code: FunctionCode; readonly strict: boolean },
   args: readonly Vector[],
-  count: number,
+  batch: Batch,
   last: unknown,
 ): Vector {
-  return forRows(args, count, (columns, rows) => {
+  return forRows(args, batch, (columns, rows) => {
     const out = newValues(rows)
     const [a, b = a, c = a] = columns
     const masks = columns.map((values) => maskOf(values, rows))

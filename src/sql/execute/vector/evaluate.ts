@@ -136,10 +136,10 @@ function compute(x: Execution, batch: Batch, term: Term): Vector {
     case 'call': {
       const args = shape.args.map((arg) => compute(x, batch, arg))
       const kernel = shape.name === undefined || args.length > 2 ? undefined : kernelOf(shape.name)
-      return kernel?.(args[0], args[1] ?? args[0], arena) ?? call(shape, args, count, x.types)
+      return kernel?.(args[0], args[1] ?? args[0], arena) ?? call(shape, args, batch, x.types)
     }
     case 'map':
-      return call({ code: shape.map, strict: true }, [compute(x, batch, shape.arg)], count, x)
+      return call({ code: shape.map, strict: true }, [compute(x, batch, shape.arg)], batch, x)
     case 'and':
     case 'or':
       return connect(x, batch, shape.args, shape.kind === 'or' ? 1 : 0)
@@ -175,7 +175,7 @@ function compute(x: Execution, batch: Batch, term: Term): Vector {
 function byClosure(x: Execution, batch: Batch, closure: Eval, reads: readonly number[]): Vector {
   const { r } = x
   const args = reads.map((register) => batch.column(register))
-  return forRows(args, batch.count, (columns, count) => {
+  return forRows(args, batch, (columns, count) => {
     const out = newValues(count)
     const masks = columns.map((values) => maskOf(values, count))
     for (let i = 0, bytes = 0; i < count; i++) {

@@ -6,7 +6,9 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import { type Formula, formulas } from '../../functions/number/formulas.ts'
 import { dayMicros } from '../../types/datetime/calendar.ts'
+import type { Type } from '../../types/type.ts'
 import { type Arena, fractions, noNulls } from './arena.ts'
+import { isUuid } from './key-codes.ts'
 import { isPlainText } from './stored-text.ts'
 import { sameBytes } from './string-table.ts'
 import { constantVector, numberVector, type Vector } from './vector.ts'
@@ -60,7 +62,11 @@ const maxScale = 15
 
 function atScale(vector: Vector, scale: number, arena: Arena): Vector | undefined {
   if (vector.scale === scale) return vector
-  return compute('int8mul', vector, constantVector(10 ** (scale - vector.scale), vector.count), arena)
+  const factor = 10 ** (scale - vector.scale)
+  if (!vector.isConstant || vector.nulls !== undefined)
+    return compute('int8mul', vector, constantVector(factor, vector.count), arena)
+  const product = vector.numbers[0] * factor
+  return Number.isSafeInteger(product) ? constantVector(product, vector.count) : undefined
 }
 
 /** Applies a formula of int8 to the coefficients, at the larger scale. */
@@ -76,15 +82,16 @@ function aligned(name: string): Kernel {
 
 const fromInteger: Kernel = (a, _, arena) => (a.unbox(arena) ? asDecimal(a, 0) : undefined)
 
-/** Compares stored text with a constant in place. */
-function textEquality(wanted: number): Kernel {
+/** Compares stored text or UUIDs with a constant in place. */
+function storedEquality(wanted: number, isStored: (type: Type) => boolean): Kernel {
   return (a, b, arena) => {
     const [{ bytes, nulls, count }, constant] = a.isConstant ? [b, a] : [a, b]
-    if (bytes === undefined || !isPlainText(bytes.type) || !constant.isConstant) return undefined
+    if (bytes === undefined || !isStored(bytes.type) || !constant.isConstant) return undefined
     const text: string | null = constant.valueAt(0)
     if (text === null || text.length > maxComparedLength) return undefined
     compared.reset()
-    const length = compared.utf8(text)
+    bytes.type.encode(text, compared)
+    const { length } = compared
     const [{ slabs, starts, ends }, { view }, out] = [bytes, compared.slab, arena.numbers()]
     for (let i = 0; i < count; i++)
       out[i] =
@@ -116,8 +123,10 @@ const kernels = new Map<string, Kernel | undefined>([
   ['int2_numeric', fromInteger],
   ['int4_numeric', fromInteger],
   ['int8_numeric', fromInteger],
-  ['texteq', textEquality(1)],
-  ['textne', textEquality(0)],
+  ['texteq', storedEquality(1, isPlainText)],
+  ['textne', storedEquality(0, isPlainText)],
+  ['uuid_eq', storedEquality(1, isUuid)],
+  ['uuid_ne', storedEquality(0, isUuid)],
   [
     'time_bucket',
     (width, time, arena) => {

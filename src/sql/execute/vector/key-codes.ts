@@ -24,9 +24,12 @@ const maxScale = 22
 /** Limit: a longer key gets a buffer of its own. */
 const maxSharedKeyLength = 16_384
 
+/** Estimate: comparing a value with this many others is cheaper than encoding it. */
+const maxComparedValues = 8
+
 const shared = new ByteWriter(256)
 
-function isUuid(type: Type): boolean {
+export function isUuid(type: Type): boolean {
   return type instanceof DomainType ? isUuid(type.baseType) : type.oid === uuidOid
 }
 
@@ -66,8 +69,17 @@ export class KeyCodes {
         out[at] = nulls?.[i] ? nullCode : stringCode(strings.numberOf(slabs[i], starts[i], trimmed[i], adds, hashes[i]))
     } else {
       const values = vector.boxed()
-      for (let i = 0; i < count; i++, at += stride)
-        out[at] = i > 0 && values[i] === values[i - 1] ? out[at - stride] : this.codeOf(values[i], type, adds)
+      // While the rows have few values, each is encoded once.
+      const firstRows: number[] = []
+      for (let i = 0; i < count; i++) {
+        let same = i > 0 && values[i] === values[i - 1] ? i - 1 : -1
+        if (firstRows.length <= maxComparedValues) {
+          for (let k = 0; same < 0 && k < firstRows.length; k++)
+            if (values[firstRows[k]] === values[i]) same = firstRows[k]
+          if (same < 0) firstRows.push(i)
+        }
+        out[at + i * stride] = same < 0 ? this.codeOf(values[i], type, adds) : out[at + same * stride]
+      }
     }
   }
 

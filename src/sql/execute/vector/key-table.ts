@@ -32,10 +32,11 @@ export class KeyTable {
   /** A number + 1 in each used slot. At most half are used. */
   #slots = new Int32Array(2 * maxKeptKeys)
   #shift = Math.clz32(2 * maxKeptKeys - 1)
-  /** After `seal`, for integer keys from `#least` on: a number + 1 for each, or else a bit. */
+  /** After `seal`, for the integers of one key column from `#least` on: a number + 1 for each, or else a bit. */
   #direct = noIntegers
   #bitmap = noIntegers
   #least = 0
+  #sealedColumn = 0
 
   constructor(width: number) {
     this.#width = width
@@ -53,7 +54,7 @@ export class KeyTable {
   release(): void {
     const tables = (spare[this.#width] ??= [])
     if (this.#slots.length > 2 * maxKeptKeys || this.#width > maxSpareWidth || tables.length === maxSpareTables) return
-    this.count = 0
+    this.count = this.#sealedColumn = 0
     this.#slots.fill(0)
     this.#direct = this.#bitmap = noIntegers
     for (const column of this.#columns) column.clear()
@@ -93,12 +94,24 @@ export class KeyTable {
     if (combined !== undefined)
       return takeIntegers(this.find(combined.keys, types, combined.keys[0].count, arena), combined.codes, count, arena)
     const out = arena.integers()
-    const [first] = keys
-    if (this.#direct.length + this.#bitmap.length > 0 && first.kind === 'number' && first.nulls === undefined)
-      this.#findIntegers(first.numbers, count, out)
-    else {
+    const sealed = keys[this.#sealedColumn]
+    if (this.#direct.length + this.#bitmap.length === 0 || sealed.kind !== 'number' || sealed.nulls !== undefined) {
       this.#encode(keys, types, false, arena)
       this.#search(count, out, false)
+    } else if (this.#direct.length > 0) this.#findDirectly(sealed.numbers, count, out)
+    else {
+      const [rows, numbers] = [arena.integers(), arena.integers()]
+      const found = this.#candidates(sealed.numbers, count, rows)
+      if (found > 0)
+        this.#encode(
+          keys.map((key) => key.take(rows, found, arena)),
+          types,
+          false,
+          arena,
+        )
+      this.#search(found, numbers, false)
+      out.fill(-1, 0, count)
+      for (let i = 0; i < found; i++) out[rows[i]] = numbers[i]
     }
     return out
   }
@@ -116,47 +129,67 @@ export class KeyTable {
 
   /** Speeds up `find` once all keys are there. */
   seal(): void {
-    const keys = this.#keys
-    if (this.#width !== 1 || this.count <= maxKeptKeys) return
-    let [least, most] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
-    for (let n = 0; n < this.count; n++) {
-      if (keys[n] === nullCode) continue
-      if (!Number.isSafeInteger(keys[n])) return
-      least = Math.min(least, keys[n])
-      most = Math.max(most, keys[n])
+    if (this.count <= maxKeptKeys) return
+    const [keys, width, room] = [this.#keys, this.#width, maxWordsPerKey * this.count]
+    // Of several columns, the one whose values lie furthest apart is likely to reject most.
+    let range = width === 1 ? 0 : this.count
+    let isSealed = false
+    for (let k = 0; k < width; k++) {
+      const [least, most] = this.#boundsOf(k)
+      if (!(most - least >= range && most - least < Math.min(32 * room, 2 ** 30))) continue
+      range = most - least + 1
+      this.#least = least
+      this.#sealedColumn = k
+      isSealed = true
     }
-    const range = most - least + 1
-    const room = maxWordsPerKey * this.count
-    if (!(range > 0 && range <= Math.min(32 * room, 2 ** 30))) return
-    this.#least = least
-    if (range <= room) this.#direct = new Int32Array(range)
+    if (!isSealed) return
+    const isDirect = width === 1 && range <= room
+    if (isDirect) this.#direct = new Int32Array(range)
     else this.#bitmap = new Int32Array(Math.ceil(range / 32))
     for (let n = 0; n < this.count; n++) {
-      const at = keys[n] - least
-      if (keys[n] === nullCode) continue
-      if (range <= room) this.#direct[at] = n + 1
+      const code = keys[n * width + this.#sealedColumn]
+      const at = code - this.#least
+      if (code === nullCode) continue
+      if (isDirect) this.#direct[at] = n + 1
       else this.#bitmap[at >> 5] |= 1 << at
     }
+  }
+
+  /** Returns NaN unless the column has only integers and NULLs. */
+  #boundsOf(column: number): [least: number, most: number] {
+    let [least, most] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY]
+    for (let n = 0; n < this.count; n++) {
+      const code = this.#keys[n * this.#width + column]
+      if (code === nullCode) continue
+      if (!Number.isSafeInteger(code)) return [Number.NaN, Number.NaN]
+      least = Math.min(least, code)
+      most = Math.max(most, code)
+    }
+    return [least, most]
   }
 
   #encode(keys: readonly Vector[], types: readonly Type[], adds: boolean, arena: Arena): void {
     for (let k = 0; k < keys.length; k++) this.#columns[k].encode(keys[k], types[k], adds, codes, k, keys.length, arena)
   }
 
-  #findIntegers(numbers: Float64Array, count: number, out: Int32Array): void {
-    const [direct, bitmap, least] = [this.#direct, this.#bitmap, this.#least]
-    const range = direct.length + 32 * bitmap.length
+  #findDirectly(numbers: Float64Array, count: number, out: Int32Array): void {
+    const [direct, least] = [this.#direct, this.#least]
     for (let i = 0; i < count; i++) {
-      const offset = numbers[i] - least
-      const at = offset | 0
-      if (at !== offset || at >>> 0 >= range) out[i] = -1
-      else if (direct.length > 0 && at + least === numbers[i]) out[i] = direct[at] - 1
-      else if (direct.length > 0 || (bitmap[at >> 5] & (1 << at)) === 0) out[i] = -1
-      else {
-        codes[0] = numbers[i] + 0
-        out[i] = this.#slots[this.#slotOf(0)] - 1
-      }
+      const at = (numbers[i] - least) | 0
+      out[i] = at >>> 0 < direct.length && at + least === numbers[i] ? direct[at] - 1 : -1
     }
+  }
+
+  /** Writes the rows that the bitmap does not rule out, and returns their count. */
+  #candidates(numbers: Float64Array, count: number, rows: Int32Array): number {
+    const [bitmap, least] = [this.#bitmap, this.#least]
+    let found = 0
+    for (let i = 0; i < count; i++) {
+      const at = (numbers[i] - least) | 0
+      rows[found] = i
+      if (at >>> 5 < bitmap.length) found += (bitmap[at >>> 5] >>> at) & 1
+    }
+    return found
   }
 
   #search(count: number, out: Int32Array, adds: boolean): void {

@@ -23,6 +23,9 @@ export interface StoredBytes {
   ends: Int32Array
 }
 
+/** Estimate: fewer rows rarely repay the search for repeated values. */
+const minCodedRows = 16
+
 const noNumbers = new Float64Array(0)
 
 export class Vector {
@@ -103,6 +106,30 @@ export class Vector {
     return out
   }
 
+  /** Returns the vector with codes, if it has them, or if its integers lie so close together that most repeat. */
+  coded(arena: Arena): Vector | undefined {
+    if (this.entries !== undefined) return this
+    if (this.count < minCodedRows || !this.unbox(arena)) return undefined
+    const { count, numbers, nulls = noNulls } = this
+    const reach = count >> 1
+    const offsets = arena.integers()
+    let [first, least, most] = [Number.NaN, 0, 0]
+    for (let i = 0; i < count; i++) {
+      if (nulls[i] !== 0) continue
+      if (Number.isNaN(first)) first = numbers[i]
+      const offset = (offsets[i] = numbers[i] - first)
+      least = Math.min(least, offset)
+      most = Math.max(most, offset)
+      // The last test also tells the two zeros apart.
+      if (!(most - least < reach) || !Object.is(first + offsets[i], numbers[i])) return undefined
+    }
+    // NULL takes the place after the integers.
+    for (let i = 0; i < count; i++) offsets[i] = nulls[i] === 0 ? offsets[i] - least : reach
+    const places = arena.integers().fill(-1, 0, reach + 1)
+    for (let i = 0; i < count; i++) offsets[i] = places[offsets[i]] < 0 ? (places[offsets[i]] = i) : places[offsets[i]]
+    return takeDistinct(this, offsets, count, arena)
+  }
+
   /** Returns the values at the first `count` of `rows`. */
   take(rows: Int32Array, count: number, arena: Arena): Vector {
     const { entries, codes } = this
@@ -117,9 +144,11 @@ export class Vector {
   }
 }
 
-/** Filling with NULL keeps V8 from storing the array as doubles. */
+const nullValues: readonly Value[] = Array.from(zeros, () => null)
+
+/** NULLs keep V8 from storing the array as doubles. A slice is faster than `fill`, which calls the runtime. */
 export function newValues(count: number): Value[] {
-  return count === 1 ? [null] : new Array<Value>(count).fill(null)
+  return count > nullValues.length ? new Array<Value>(count).fill(null) : nullValues.slice(0, count)
 }
 
 export function valueVector(values: Value[], count = values.length): Vector {

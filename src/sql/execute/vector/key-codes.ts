@@ -8,7 +8,7 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import { Numeric, trimScale } from '../../types/number/numeric.ts'
 import { bpcharOid, uuidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
-import { DomainType } from '../../types/user-types.ts'
+import type { DomainType } from '../../types/user-types.ts'
 import type { Arena } from './arena.ts'
 import { isPlainText } from './stored-text.ts'
 import { hashOf, StringTable } from './string-table.ts'
@@ -30,7 +30,7 @@ const maxComparedValues = 8
 const shared = new ByteWriter(256)
 
 export function isUuid(type: Type): boolean {
-  return type instanceof DomainType ? isUuid(type.baseType) : type.oid === uuidOid
+  return type.kind === 'd' ? isUuid((type as DomainType).baseType) : type.oid === uuidOid
 }
 
 export class KeyCodes {

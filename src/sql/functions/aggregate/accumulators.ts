@@ -37,10 +37,10 @@ export interface Accumulator {
 
 const most = Number.MAX_SAFE_INTEGER
 
-/** Empties a sum that would leave the safe integers into its bigint. */
+/** Adds a value to a sum's bigint. A double also takes the sum's double along, since that would leave the safe integers. */
 export function carry(wide: Wide, acc: Float64Array, at: number, value: number | bigint): void {
-  wide.set(at, (wide.get(at) ?? 0n) + BigInt(acc[at]) + BigInt(value))
-  acc[at] = 0
+  wide.set(at, (wide.get(at) ?? 0n) + (typeof value === 'bigint' ? value : BigInt(acc[at]) + BigInt(value)))
+  if (typeof value === 'number') acc[at] = 0
 }
 
 /** Of a sum of floats that became infinite or NaN. */

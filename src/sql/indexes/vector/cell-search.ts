@@ -134,17 +134,17 @@ export class CellSearch {
   #read(cell: OpenCell, { slabs, slab, keyStart, valueStart, valueEnd, count }: EntryBatch): void {
     this.#check()
     for (let i = 0; i < count; i++) {
-      const { bytes } = slabs[slab[i]]
+      const { bytes, view } = slabs[slab[i]]
       if (bytes[keyStart[i] + cell.key.length] === childrenMark) {
         for (let at = valueStart[i], child = 0; at < valueEnd[i]; at += this.#vectorBytes, child++) {
-          const remoteness = this.#distance.toCentroid(bytes, at)
+          const remoteness = this.#distance.toCentroid(view, at)
           heapPush(this.#open, { key: childCell(cell.key, child), remoteness }, isMorePromising)
         }
         continue
       }
       this.#cells.push(cell)
       this.#keys.add(bytes, valueStart[i] + this.#vectorBytes, valueEnd[i])
-      this.distances.push(this.#distance.toEntry(bytes, valueStart[i]))
+      this.distances.push(this.#distance.toEntry(view, valueStart[i]))
     }
   }
 

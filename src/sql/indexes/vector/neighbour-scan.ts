@@ -16,7 +16,7 @@ const entriesPerFetch = 8
 const rejectionsPerCheck = 64
 
 /** Estimate: the relative error of an entry's distance. */
-const tolerance = 1e-4
+const tolerance = 1e-9
 
 export class NeighbourScan extends DistanceScan {
   constructor(options: DistanceScanOptions) {

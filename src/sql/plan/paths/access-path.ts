@@ -188,7 +188,22 @@ export function scanCost(
     read >= Math.max(knobs.minBatchedRows, rel.scope.builder.batchRows) &&
     conditions.every((c) => !c.hasSublink && !c.volatile && c.rels.size <= 1 && !readsAround(c.scope, c.expr))
   const tested = read * (batched ? rowCost - decodeCost : rowCost) * (1 + 0.25 * conditions.length)
-  return { cost: tested + (batched ? rows * decodeCost : 0), batched }
+  return { cost: tested + (batched ? read * wideRowCost(rel) + rows * decodeCost : 0), batched }
+}
+
+/** Estimate: the width of a row that `rowCost` covers. */
+const narrowRowBytes = 128
+/** Each block costs about as much as a lookup, whichever columns are read, and wide rows fill more blocks. */
+const blockCost = 0.1
+
+function wideRowCost({ scope, entry }: Rel): number {
+  const table = scope.entry(entry)
+  const statistics =
+    table.kind === 'relation' ? scope.builder.context.names.catalog.statistics(table.relation) : undefined
+  let bytes = -narrowRowBytes
+  for (const { averageWidth } of Object.values(statistics?.columns ?? {}))
+    if (averageWidth <= knobs.maxInlineValueBytes) bytes += averageWidth
+  return (blockCost * Math.max(0, bytes)) / knobs.sstableBlockBytes
 }
 
 /** Whether a scan runs again for each row of another relation or query. */

@@ -25,7 +25,7 @@ const shapes = [
 
 for (const place of places)
   test(`recall for tenants of every size, ${place}`, async () => {
-    await using node = await connect(place)
+    await using node = await connect(place, true)
     const { db } = node
     const draw = new Draw(seed)
     const noise = (): number[] => Array.from({ length: 16 }, () => draw.next() - draw.next())

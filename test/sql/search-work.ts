@@ -9,13 +9,18 @@ import { simCluster } from '../../src/testing/index.ts'
 
 export const places = ['on one node', 'through a node that does not lead'] as const
 
-export async function connect(place: (typeof places)[number]): Promise<{ db: Client } & AsyncDisposable> {
-  if (place === 'on one node') {
+/** @param isSeeded even one node is simulated, so that its own random choices repeat */
+export async function connect(
+  place: (typeof places)[number],
+  isSeeded = false,
+): Promise<{ db: Client } & AsyncDisposable> {
+  const nodes = place === 'on one node' ? 1 : 4
+  if (nodes === 1 && !isSeeded) {
     const db = await open(':memory:')
     return { db, [Symbol.asyncDispose]: () => db.close() }
   }
-  const cluster = await simCluster({ nodes: 4, seed: 1, callTimeout: '10m' })
-  return { db: cluster.connect(4), [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() }
+  const cluster = await simCluster({ nodes, seed: 1, callTimeout: '10m' })
+  return { db: cluster.connect(nodes), [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() }
 }
 
 /** Returns the entries that cursors read on all nodes, plus the rows fetched by key. The least of two runs leaves out background work. */

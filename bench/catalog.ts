@@ -137,6 +137,14 @@ const programs: Record<string, Omit<Entry, 'suite' | 'isDefault'>> = {
     seconds: 600,
     shown: /^(document|key-value|graph three|radius.*8 clients)|^time series: (ingest|aggregate by hour;|size).*DuckDB/,
   },
+  search: {
+    about: 'Filtered vector search beside pgvector, and ranked text search',
+    program: 'search.ts',
+    seconds: 400,
+    runs: 1,
+    packages: ['@huggingface/transformers'],
+    shown: /tenant of (50|2|0.1|20) %|^ts_rank/,
+  },
   'live-users': {
     about: 'Live queries for 5,000 users, and beside PGlite',
     program: 'live.ts',

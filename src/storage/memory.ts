@@ -4,7 +4,7 @@
  *
  * Not here: durability. `flushed` means here that nothing more could be kept by flushing.
  */
-import { assert, END, knobs, ROW, type Step, type Timestamp } from '../base/index.ts'
+import { assert, END, knobs, ROW, type Step, storageOfKey, type Timestamp } from '../base/index.ts'
 import { WriteSetReader } from '../encoding/index.ts'
 import type {
   ApplyTask,
@@ -45,6 +45,8 @@ export class MemoryEngine implements Engine {
   #used = 0
   #bytes = 0
   #versions = 0
+  /** By storage id: the keys whose newest version has a value. */
+  #liveKeys = new Map<number, number>()
   /** Versions that say that a row is gone. */
   #deletions = 0
   /** The newest version at the last `compact`. */
@@ -61,6 +63,7 @@ export class MemoryEngine implements Engine {
     assert(this.#unfinished.size === 0, 'a fork is taken between write sets')
     const fork = new MemoryEngine()
     fork.#rows = this.#rows.fork()
+    fork.#liveKeys = new Map(this.#liveKeys)
     for (const [stream, index] of this.#applied) fork.#applied.set(stream, index)
     fork.#retention.collectBefore(this.collectedBefore)
     fork.#bytes = this.#bytes
@@ -260,13 +263,15 @@ export class MemoryEngine implements Engine {
   }
 
   liveKeys(span: Span): number {
-    let keys = 0
-    this.#rows.ascend(span.start, false, (row) => {
-      if (!inSpan(span, row.key)) return false
-      if (row.versions[0].valueStart >= 0) keys++
-      return true
-    })
-    return keys
+    return this.#liveKeys.get(storageOfKey(span.start)) ?? 0
+  }
+
+  #countLive({ slab, keyStart, keyEnd, valueStart }: Version, change: number): void {
+    if (valueStart < 0) return
+    const storage = storageOfKey(slab.bytes.subarray(keyStart, keyEnd))
+    const count = (this.#liveKeys.get(storage) ?? 0) + change
+    if (count === 0) this.#liveKeys.delete(storage)
+    else this.#liveKeys.set(storage, count)
   }
 
   stats(): EngineStats {
@@ -313,12 +318,14 @@ export class MemoryEngine implements Engine {
     this.#versions++
     if (version.valueStart < 0) this.#deletions++
     if (version.timestamp > this.#newest) this.#newest = version.timestamp
+    this.#countLive(version, 1)
     if (row === undefined) {
       this.#rows.insert(key, version)
       return
     }
     const [newest] = row.versions
     assert(version.timestamp >= newest.timestamp, 'the timestamps of one key never go back')
+    this.#countLive(newest, -1)
     if (version.timestamp === newest.timestamp) this.#forget(row.versions.splice(0, 1))
     row.versions.unshift(version)
   }
@@ -326,6 +333,7 @@ export class MemoryEngine implements Engine {
   #remove(span: Span): void {
     this.#rows.rewrite((row) => {
       if (!inSpan(span, row.key)) return row
+      this.#countLive(row.versions[0], -1)
       this.#forget(row.versions)
       return undefined
     })

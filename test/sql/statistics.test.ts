@@ -102,6 +102,14 @@ for (const nodes of [1, 3])
     ])
     estimates('a partitioned table', 'reading', ['id > 2900', 'day between 5 and 14', 'sensor = 7', "kind = 'alarm'"])
     estimates('a join of a partitioned table', 'reading r, doc d', ['r.id = d.id and d.tenant = 2', 'r.sensor = d.id'])
+    test('the outputs of subqueries', async () => {
+      for (const keys of [
+        'select sensor from reading group by 1',
+        'select sensor from reading union all select 0',
+        'select sensor from reading offset 0',
+      ])
+        await assertEstimated(db, `(${keys}) a join (select sensor from reading offset 0) b using (sensor)`)
+    })
     estimates('an inheritance tree', 'payment', ['amount = -1', 'amount = 1', 'id > 1900'])
 
     test('pg_stats shows parents and elements', async () => {

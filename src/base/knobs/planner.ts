@@ -112,8 +112,8 @@ export const plannerKnobs = {
   distributedPlanMicros: threshold(10_000_000, 1_000),
   /** Outer rows before a nested loop may switch to a hash join. */
   minJoinSwitchRows: threshold(256, 1),
-  /** Multiple of the estimated outer rows before that switch. */
-  joinSwitchFactor: threshold(4, 0),
+  /** Multiple of the loop's estimated cost before that switch, unless hashing was estimated to cost less. */
+  joinSwitchFactor: threshold(2, 0),
   /** An inner side that costs more than this share of reading all its rows is a rescan, not a lookup. */
   maxLookupCostShare: threshold(0.5, 0, 1e9),
   /** A runtime filter looks each key up twice, which pays only if it keeps less than this share of the rows. */
@@ -124,6 +124,10 @@ export const plannerKnobs = {
   maxSubqueryVariants: threshold(200, 1),
   /** Larger joins are ordered greedily. */
   maxExhaustiveJoinItems: threshold(10, 1, 3),
+  /** Smaller joins are searched without the bound of a greedy plan. */
+  minBoundedJoinItems: threshold(6, 2),
+  /** The cost of the exhaustive search, for each set of items. */
+  joinSearchCost: threshold(0.5, 0, 1e9),
   /** Inputs without a condition between them are joined early only if that gives at most so many rows. */
   maxEarlyProductRows: threshold(10, 0, 1e9),
   /** Candidates that a greedy join search costs, over all its steps. */
@@ -146,6 +150,8 @@ export const plannerKnobs = {
   feedbackErrorFactor: threshold(10, 2),
   /** Below this, a wrong estimate costs less than planning again. */
   minFeedbackRows: threshold(1000, 1),
+  /** For each FROM item: the counted work of a plan's runs from which planning it again may pay. */
+  minFeedbackWork: threshold(25, 0),
   /** Bounds the planning work that feedback causes for one statement. */
   maxFeedbackCorrections: threshold(8, 1),
   /** A plan that feedback has made is compared with its predecessor for so many runs. */

@@ -1,4 +1,5 @@
 /** The two sides of a comparison: LatticeDB in this process without a wire, and PostgreSQL as PGlite. */
+import { setImmediate } from 'node:timers/promises'
 import { PGlite } from '@electric-sql/pglite'
 import { DbError, END, WAIT } from '../../../src/base/index.ts'
 import { nodeIo } from '../../../src/io/node/index.ts'
@@ -46,7 +47,8 @@ export async function lattice(
         for (;;) {
           const step = portal.run({ row, copyOut: () => true }, 0)
           if (step === END) break
-          if (step === WAIT) await portal.ready()
+          // The statement's timeout needs the event loop.
+          await (step === WAIT ? portal.ready() : setImmediate())
         }
       }
       return { types, rows }

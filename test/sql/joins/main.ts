@@ -1,10 +1,11 @@
 /**
  * Runs generated joins on PostgreSQL 15 and on LatticeDB, compares their rows and their CPU time, and shrinks each failure.
  *
- *   node test/sql/joins/main.ts [--seed N] [--schemas N] [--count N] [--scale N] [--only N] [--factor N] [--explain]
+ *   node test/sql/joins/main.ts [--seed N] [--schemas N] [--count N] [--scale N] [--only N] [--factor N] [--cached] [--explain]
  *
  * Schemas have consecutive seeds, and those with an even seed have stale statistics. `--count` is for each schema.
  * A join's time is that of its slowest of three runs: the first is planned, and the others may be planned again.
+ * `--cached` counts only the third.
  */
 import { isDeepStrictEqual, parseArgs } from 'node:util'
 import { Draw } from '../differential/random.ts'
@@ -16,7 +17,7 @@ const minMs = 2
 /** A join that takes PostgreSQL longer mostly has a huge result, and is replaced by another. */
 const peerTimeoutMs = 250
 
-const warmUpJoins = 150
+const warmUpJoins = 400
 
 const text = { type: 'string' } as const
 const { values } = parseArgs({
@@ -27,6 +28,7 @@ const { values } = parseArgs({
     scale: text,
     only: text,
     factor: text,
+    cached: { type: 'boolean' },
     explain: { type: 'boolean' },
   },
 })
@@ -34,6 +36,8 @@ const [first, schemas, count] = [Number(values.seed ?? 1), Number(values.schemas
 const [scale, factor] = [Number(values.scale ?? 1), Number(values.factor ?? 10)]
 await using pair = await startPair()
 const { ours, theirs } = pair
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.on(signal, () => pair[Symbol.asyncDispose]().finally(() => process.exit(1)))
 
 async function timed(system: System, sql: string): Promise<{ ms: number; rows: unknown }> {
   const before = system.cpuMs()
@@ -49,8 +53,10 @@ async function compare(join: Join): Promise<{ ms: number; peerMs: number; failur
   const peer = await timed(theirs, sql)
   if (peer.rows === undefined) return undefined
   const peerMs = Math.min(peer.ms, (await timed(theirs, sql)).ms)
+  await ours.rows(`set statement_timeout = ${Math.ceil(500 + 5 * factor * peerMs)}`)
   const runs = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
-  const isAbove = (limit: number): boolean => Math.max(...runs) > Math.max(minMs, limit * peerMs)
+  const counted = (): number => (values.cached ? runs[2] : Math.max(...runs))
+  const isAbove = (limit: number): boolean => counted() > Math.max(minMs, limit * peerMs)
   // The best of four attempts leaves out compilation and garbage collection. The comment makes the statement a new one.
   for (let attempt = 0; attempt < 4 && isAbove(Math.min(3, factor)); attempt++) {
     const fresh = `${sql} /* ${texts++} */`
@@ -62,7 +68,7 @@ async function compare(join: Join): Promise<{ ms: number; peerMs: number; failur
     }
   }
   const slow = `takes ${runs.map((ms) => ms.toFixed(1)).join(', ')} ms against ${peerMs.toFixed(1)} ms`
-  return { ms: Math.max(...runs), peerMs, failure: isAbove(factor) ? slow : undefined }
+  return { ms: counted(), peerMs, failure: isAbove(factor) ? slow : undefined }
 }
 
 const ratios: number[] = []
@@ -70,8 +76,8 @@ let [compared, failures] = [0, 0]
 for (let seed = first; seed < first + schemas; seed++) {
   const schema = schemaOf(new Draw(seed), scale, seed % 2 === 0)
   await pair.load(schema)
+  console.log(`schema ${seed} is loaded`)
   await theirs.rows(`set statement_timeout = ${peerTimeoutMs}`)
-  await ours.rows(`set statement_timeout = ${20 * peerTimeoutMs}`)
   // V8 compiles the planner and the operators during the first joins.
   for (let number = 1; seed === first && number <= warmUpJoins; number++) {
     const { members, result } = joinOf(new Draw(-number), schema)

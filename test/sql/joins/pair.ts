@@ -57,8 +57,9 @@ export async function startPair(): Promise<Pair> {
       for (const sql of [...fresh, ...statements, 'checkpoint']) await Promise.all([ours.rows(sql), theirs.rows(sql)])
     },
     async [Symbol.asyncDispose]() {
-      await Promise.all([client.end(), db.close()])
+      client.on('error', () => {})
       server[Symbol.dispose]()
+      await Promise.all([client.end(), db.close()])
       rmSync(directory, { recursive: true })
     },
   }

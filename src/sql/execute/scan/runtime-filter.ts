@@ -3,11 +3,17 @@ import { knobs, probe } from '../../../base/index.ts'
 import type { Operator } from '../execution.ts'
 import { HashJoin } from '../join/hash-join.ts'
 import type { Sort } from '../operators/sort.ts'
+import { Append } from './append.ts'
 import type { RuntimeFilter } from './scan-filter.ts'
 import { SeqScan } from './seq-scan.ts'
 
-/** Returns false unless the register is a column of a sequential scan in batches. */
+/** Returns false unless the register is a column of a sequential scan in batches, or of some table partitions' scans. */
 function addFilter(scan: Operator, register: number | undefined, filter: RuntimeFilter): boolean {
+  if (scan instanceof Append)
+    return scan
+      .inputs()
+      .map((part) => addFilter(part, register, filter))
+      .includes(true)
   if (!knobs.runtimeFilters || !(scan instanceof SeqScan)) return false
   const { batch, registers } = scan.options
   if (batch === undefined || ![...registers].some(([column, own]) => column > 0 && own === register)) return false
@@ -29,12 +35,15 @@ function stopObserving(joins: readonly HashJoin[]): void {
   for (const join of joins) join.observeLeft = undefined
 }
 
-/** Applies to a join with one key. Only other hash joins may lie between it and the scan. */
-export function addJoinFilter(join: HashJoin): void {
+/**
+ * Applies to a join with one key. Only other hash joins may lie between it and the scan.
+ * @param pays gets the scan
+ */
+export function addJoinFilter(join: HashJoin, pays: (scan: Operator) => boolean): void {
   if (join.keys.length !== 1 || (join.type !== 'inner' && join.type !== 'semi' && join.type !== 'right')) return
   const { joins, scan } = probeChain(join.left)
   // A join that probes the scan's own batches drops rows as early as a filter would.
-  if (joins.length === 0 && scan.hasBatches) return
+  if ((joins.length === 0 && scan.hasBatches) || !pays(scan)) return
   if (addFilter(scan, join.keys[0].left.register, { text: join.keyText, keep: (batch) => join.keepMatching(batch) }))
     stopObserving([join, ...joins])
 }

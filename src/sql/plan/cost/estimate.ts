@@ -29,6 +29,7 @@ import { isInteger } from '../paths/key-values.ts'
 import { startsWithFunction } from '../paths/like-prefix.ts'
 import type { PlanBuilder, PlanScope } from '../scope.ts'
 import { joinFraction, restOf, withSample } from './column-sample.ts'
+import { derivedColumn, maxDerivedLevels } from './derived-columns.ts'
 import { membershipFraction, searchFraction } from './element-estimate.ts'
 import { foresee, fractionByValues } from './foreseen-values.ts'
 import { valueKey } from './late-ranges.ts'
@@ -143,10 +144,11 @@ export function columnOf(scope: PlanScope, expr: Expr): ColumnRef | undefined {
   return { relation: entry.relation, column: e.column, statistics: column(number), rows, analyzed, isHidden }
 }
 
-/** As `columnOf`, and also an expression that an index has. That has a negative column number. */
-export function subjectOf(scope: PlanScope, expr: Expr): ColumnRef | undefined {
+/** As `columnOf`, and also an expression that an index has, or an output of a subquery. These have negative column numbers. */
+export function subjectOf(scope: PlanScope, expr: Expr, levels = maxDerivedLevels): ColumnRef | undefined {
   const column = columnOf(scope, expr)
-  if (column !== undefined || expr.kind === 'var') return column
+  if (column !== undefined) return column
+  if (expr.kind === 'var') return derivedColumn(scope, expr, levels)
   const read = firstColumn(scope, expr)
   const { catalog } = scope.builder.context.names
   const known = read && catalog.statistics(read.relation)?.expressions
@@ -178,7 +180,7 @@ export function valueCount(scope: PlanScope, exprs: readonly Expr[]): number {
   let computed = 1
   const byRelation = new Map<number, number>()
   for (const e of exprs) {
-    const column = columnOf(scope, e)
+    const column = subjectOf(scope, e)
     if (column === undefined) computed *= isUniform(e) ? 1 : computedGuess
     else {
       const others = byRelation.get(column.relation) ?? 1

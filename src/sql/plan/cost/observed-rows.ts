@@ -83,7 +83,7 @@ export class ObservedRows {
 
   /** Asks for another plan after so many uses of this one. */
   reconsiderAfter(uses: number): void {
-    this.#usesLeft = uses
+    this.#usesLeft = Math.min(this.#usesLeft, uses)
   }
 
   /**
@@ -126,6 +126,8 @@ export class ObservedRows {
     }
     const { replacements = 0, rejectedWork = -1 } = history
     if (surprises === undefined || replacements >= knobs.maxFeedbackCorrections || average <= rejectedWork) return
+    // Planning takes time, too.
+    if (Math.max(this.#work, work) < knobs.minFeedbackWork * this.#uses!.size) return
     probe('cardinalityFeedback')
     history.replacements = replacements + 1
     history.predecessor = { rows: history.rows, work: this.#runs === 0 ? Number.POSITIVE_INFINITY : average }

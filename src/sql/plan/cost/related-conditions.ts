@@ -32,6 +32,12 @@ const kinds: Readonly<Record<string, readonly Comparison['kind'][]>> = {
   '>=': ['lower', 'upper'],
 }
 
+function sidesOf(expr: Expr): readonly Comparison['kind'][] | undefined {
+  return expr.kind === 'func' && expr.args.length === 2
+    ? kinds[operatorByOid(expr.operator ?? 0)?.name ?? '']
+    : undefined
+}
+
 const known = new WeakMap<Condition, readonly Comparison[]>()
 
 function comparisonsOf(condition: Condition): readonly Comparison[] {
@@ -39,7 +45,7 @@ function comparisonsOf(condition: Condition): readonly Comparison[] {
   if (expr.kind !== 'func' || expr.operator === undefined || condition.selectivity !== undefined) return []
   let found = known.get(condition)
   if (found === undefined) {
-    const sides = expr.args.length === 2 ? kinds[operatorByOid(expr.operator)?.name ?? ''] : undefined
+    const sides = sidesOf(expr)
     found = (sides ?? []).flatMap((kind, i) => {
       const column = subjectOf(scope, expr.args[i])
       const [rel] = relsOf(scope, expr.args[i])
@@ -55,6 +61,7 @@ function comparisonsOf(condition: Condition): readonly Comparison[] {
 /** The fraction of rows that pass all conditions. Unrelated conditions count as independent. */
 export function conjunctionSelectivity(conditions: readonly Condition[]): number {
   if (conditions.length === 0) return 1
+  if (conditions.length === 1 && sidesOf(conditions[0].expr)?.[0] === 'equal') return selectivity(conditions[0])
   const left = new Set(conditions)
   const comparisons = conditions.flatMap(comparisonsOf)
   const open = (): Comparison[] => comparisons.filter((c) => left.has(c.condition))
@@ -81,7 +88,7 @@ function computedRanges(conditions: ReadonlySet<Condition>): Condition[][] {
   const ends = [...conditions].flatMap((condition) => {
     const { scope, expr } = condition
     if (expr.kind !== 'func' || expr.operator === undefined || selectivity(condition) !== rangeGuess) return []
-    const kind = kinds[operatorByOid(expr.operator)?.name ?? '']?.[0]
+    const kind = sidesOf(expr)?.[0]
     if (kind === undefined || relsOf(scope, expr.args[1]).size > 0) return []
     return [{ condition, kind, key: exprKey(expr.args[0]) }]
   })

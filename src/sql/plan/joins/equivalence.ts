@@ -12,7 +12,7 @@ import { icuCollationOf } from '../expressions/collation.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { bare, equal } from '../paths/key-bounds.ts'
 import type { PlanScope } from '../scope.ts'
-import { type Condition, condition, getRel, type Rel, relsOf, subset } from './rel.ts'
+import { type Condition, condition, getRel, type Rel, relsOf } from './rel.ts'
 
 interface Member {
   /** Identifies the column, whichever scope names it. */
@@ -52,19 +52,6 @@ export function withImpliedEqualities(conditions: readonly Condition[]): readonl
   }
   if (filters.length + joins.length > 0) probe('impliedEqualities')
   return [...filters, ...conditions.map((c) => replaced.get(c) ?? c), ...joins]
-}
-
-/**
- * Of the conditions between two inputs, keeps one per class. It prefers relations that other conditions join too, so that
- * a composite key stays recognizable.
- */
-export function onePerClass(between: readonly Condition[]): readonly Condition[] {
-  if (between.length < 2) return between
-  const weight = (c: Condition): number => between.filter((d) => subset(d.rels, c.rels)).length
-  return between.filter((c) => {
-    const rivals = c.equivalence === undefined ? [] : between.filter((d) => d.equivalence === c.equivalence)
-    return rivals.length < 2 || c === rivals.reduce((best, d) => (weight(d) > weight(best) ? d : best))
-  })
 }
 
 function isEquality({ expr, scope, volatile, hasSublink }: Condition): boolean {

@@ -30,6 +30,8 @@ const batchBuildCost = 0.004
 const batchProbeCost = 0.0004
 /** About what a row takes in a hash table. */
 const hashedBytes = 100
+/** Estimate: a lookup of about ten rows. It may be repeated, even if it reads a whole table. */
+export const cheapLookupCost = 0.5
 /** Enough for a rescan to lose against hashing or keeping the rows. */
 const assumedRescans = 20
 
@@ -43,7 +45,12 @@ export function probingCost({ rows, batched }: Path): number {
   return rows * (batched ? batchProbeCost - decodeCost : rowCost)
 }
 
-function firstRowCost({ startup, cost, rows }: Path): number {
+/** The least that a path adds to a join's cost. */
+export function inputCost({ cost, rows, batched }: Path): number {
+  return batched ? cost - rows * decodeCost : cost
+}
+
+export function firstRowCost({ startup, cost, rows }: Path): number {
   return startup + (cost - startup) / Math.max(1, rows)
 }
 
@@ -73,11 +80,12 @@ export function joinWays(
   const builder = builderOf(leftRels)
   if (keys.length > 0) {
     const probesBatches = left.batched && (type === 'inner' || rest.length === 0)
+    const ordered = left.ordered && type !== 'right' && type !== 'full' && fitsInMemory(builder, right)
     out.push({
       batched: probesBatches,
       rows,
-      startup: left.startup + right.cost,
-      ordered: false,
+      startup: left.startup + right.cost + hashingCost(right),
+      ordered,
       cost:
         builder.penalty('hashjoin') +
         (type === 'inner' ? 0 : unbatchedCost(rest, rows)) +
@@ -92,8 +100,11 @@ export function joinWays(
           operator.observeLeft = builder.observed.observer(left.signature, left.rows)
           operator.observeRight = builder.observed.observer(right.signature, right.rows)
           operator.expectedRight = right.rows
+          operator.spills &&= !ordered
           operator.peeks = firstRowCost(left) < right.cost + hashingCost(right)
-          if (rows < left.rows * knobs.runtimeFilterShare) addJoinFilter(operator)
+          // Where the joins below multiply the scan's rows, a filter that drops none costs little.
+          const scanned = ({ estimate }: Operator): number => (typeof estimate === 'object' ? estimate.rows : left.rows)
+          addJoinFilter(operator, (scan) => Math.min(rows, 2 * scanned(scan)) < left.rows * knobs.runtimeFilterShare)
           return operator
         }
         return type === 'inner' ? withReadsAbove(rest, join) : join(rest)
@@ -182,6 +193,7 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
         join: (l, r) => {
           const join = hashJoin(type, l, r, keys!.keys, keys!.rest, builder)
           join.spills &&= !left.ordered
+          join.peeks = true
           return join
         },
       })
@@ -198,8 +210,16 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
  */
 export function loopCost(lookup: Lookup, once: Path | undefined): number {
   const { builder, left, inner } = lookup
-  const rescans = once !== undefined && inner.cost > knobs.maxLookupCostShare * once.cost && !maySwitch(lookup)
-  return builder.penalty('nestloop') + (Math.max(1, left.rows) + (rescans ? assumedRescans : 0)) * inner.cost
+  const rescans = isRescan(inner, once) && !maySwitch(lookup)
+  // An estimate below one row is only half believed.
+  return (
+    builder.penalty('nestloop') +
+    (Math.max(left.rows, (1 + left.rows) / 2) + (rescans ? assumedRescans : 0)) * inner.cost
+  )
+}
+
+export function isRescan(inner: Path, once: Path | undefined): boolean {
+  return once !== undefined && inner.cost > Math.max(cheapLookupCost, knobs.maxLookupCostShare * once.cost)
 }
 
 /** Whether a hash join of its rows need not spill, and so keeps the order of the other side. */
@@ -219,10 +239,11 @@ function switchLimits({ builder, left, inner, whole }: Lookup): Pick<HashFallbac
   if (given >= 0) return { threshold: given, work: Number.POSITIVE_INFINITY }
   probe('adaptiveJoins')
   const hashing = whole!.cost + hashingCost(whole!)
-  const expected = knobs.joinSwitchFactor * left.rows
+  // A loop that was expected to cost about as much goes on for a while, since it may be near its end.
+  const budget = Math.max(hashing, knobs.joinSwitchFactor * Math.min(hashing, left.rows * inner.cost))
   return {
-    threshold: Math.ceil(Math.max(knobs.minJoinSwitchRows, expected, hashing / inner.cost)),
-    work: Math.max(knobs.minJoinSwitchRows * lookupCost, 2 * left.rows * inner.cost, hashing),
+    threshold: Math.ceil(Math.max(knobs.minJoinSwitchRows, budget / inner.cost)),
+    work: Math.max(knobs.minJoinSwitchRows * lookupCost, budget),
   }
 }
 

@@ -7,12 +7,24 @@
 import { getOrInsert, knobs } from '../../../base/index.ts'
 import { spend } from '../../bind/effort.ts'
 import { firstUserOid } from '../../types/oids.ts'
+import { selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { signatureOf } from '../cost/observed-rows.ts'
 import { built, cheapest, type Order, type Path, rowCost } from '../paths/access-path.ts'
 import type { PlanBuilder } from '../scope.ts'
-import { onePerClass } from './equivalence.ts'
-import { builderOf, type HashKeys, hashKeys, joinWays, lookupJoin, loopCost, withFilter } from './join-methods.ts'
+import {
+  builderOf,
+  cheapLookupCost,
+  firstRowCost,
+  type HashKeys,
+  hashKeys,
+  inputCost,
+  isRescan,
+  joinWays,
+  lookupJoin,
+  loopCost,
+  withFilter,
+} from './join-methods.ts'
 import { type Condition, type Rel, relsOf, subset } from './rel.ts'
 
 /** Something to be joined: a relation, or a join that is planned by itself. */
@@ -38,8 +50,8 @@ export function isOneTable(items: readonly Item[]): boolean {
   return items.length === 1 && readsOneTable(items[0])
 }
 
-/** Estimate: a lookup of about ten rows. An ordered plan does not compare a cheaper one with reading the item once. */
-const cheapLookupCost = 0.5
+/** Of plans whose costs differ only by rounding, the first stays, which has the written order. */
+const tolerance = 1e-14
 
 interface Joined extends Path {
   readonly rels: ReadonlySet<Rel>
@@ -72,20 +84,21 @@ export function joinInOrder(
   order: Order,
 ): Joined | undefined {
   const own = ownConditions(items, conditions, outer)
-  const all = new Set([...outer, ...items.flatMap((item) => [...item.rels])])
-  const edges = edgesBetween(
-    items,
-    conditions.filter((c) => subset(c.rels, all)),
-  )
-  const startingWith = (first: number, path: Path): Joined =>
-    greedy(
+  let graph: Graph | undefined
+  const startingWith = (first: number, path: Path): Joined => {
+    const start = { ...path, rels: items[first].rels }
+    if (items.length === 1) return start
+    // Its filter may reject most rows before the first that the joins multiply.
+    start.startup = firstRowCost(path)
+    const all = new Set([...outer, ...items.flatMap((item) => [...item.rels])])
+    graph ??= new Graph(
       items,
-      edges,
-      own,
-      items.map(({ rels }, i) => (i === first ? { ...path, rels } : undefined)),
+      conditions.filter((c) => subset(c.rels, all)),
       outer,
       true,
     )
+    return greedy(graph, first, start)
+  }
   if (order.keys.length === 0) {
     const starts = [...items.keys()].filter((i) => subset(items[i].needs, outer)).slice(0, knobs.maxExhaustiveJoinItems)
     const plans = starts.map((i) => {
@@ -102,11 +115,23 @@ export function joinInOrder(
 
 function joinGroup(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
   if (items.length === 1) return single(items[0], ownConditions(items, conditions, outer)[0], outer)
-  const edges = edgesBetween(items, conditions)
-  const own = ownConditions(items, conditions, outer)
-  const alone = items.map((item, i) => (subset(item.needs, outer) ? single(item, own[i], outer) : undefined))
-  const best = items.length <= knobs.maxExhaustiveJoinItems ? exhaustive(items, edges, own, alone, outer) : undefined
-  return best ?? greedy(items, edges, own, alone, outer)
+  const graph = new Graph(items, conditions, outer, false)
+  const { alone } = graph
+  const first = alone.reduce(
+    (best, path, i) => (path && path.rows < (alone[best]?.rows ?? Infinity) ? i : best),
+    alone.findIndex(Boolean),
+  )
+  if (first < 0) throw new Error('no relation can be read first')
+  if (items.length > knobs.maxExhaustiveJoinItems) return greedy(graph, first, alone[first]!)
+  // The cost of a greedy plan bounds the search. A plan that costs less than the search stays until it has run often.
+  const known = items.length < knobs.minBoundedJoinItems ? undefined : greedy(graph, first, alone[first]!)
+  const { observed } = items[0].builder
+  const searchCost = 2 ** items.length * knobs.joinSearchCost
+  if (known !== undefined && known.cost < searchCost && !observed.isRepeated) {
+    observed.reconsiderAfter(Math.max(knobs.replacementTrialRuns, searchCost / known.cost))
+    return known
+  }
+  return exhaustive(graph, known?.cost ?? Infinity) ?? known ?? greedy(graph, first, alone[first]!)
 }
 
 /** The items in groups that conditions and lateral references hold together. */
@@ -137,29 +162,6 @@ function ownersOf(items: readonly Item[]): Map<Rel, number> {
   items.forEach((item, i) => {
     for (const r of item.rels) out.set(r, i)
   })
-  return out
-}
-
-/** A condition between several of the items, which are given by their numbers. */
-interface Edge {
-  readonly condition: Condition
-  readonly items: readonly number[]
-  /** The same as bits, for the first 32 items. */
-  readonly mask: number
-}
-
-function edgesBetween(items: readonly Item[], conditions: readonly Condition[]): Edge[] {
-  const owner = ownersOf(items)
-  const out: Edge[] = []
-  for (const c of conditions) {
-    const touched = new Set<number>()
-    for (const r of c.rels) {
-      const i = owner.get(r)
-      if (i !== undefined) touched.add(i)
-    }
-    if (touched.size > 1)
-      out.push({ condition: c, items: [...touched], mask: [...touched].reduce((m, i) => m | (1 << i), 0) })
-  }
   return out
 }
 
@@ -195,70 +197,130 @@ function ownConditions(
   return out
 }
 
-/** The conditions between two inputs. Many pairs of inputs have the same. */
+/** A condition between several of the items, which are given by their numbers. */
+interface Edge {
+  readonly condition: Condition
+  readonly id: number
+  readonly items: readonly number[]
+  /** The same as bits, for the first 32 items. */
+  readonly mask: number
+  /** A join tests only the highest of a class's equalities (equivalence.ts). */
+  rank: number
+}
+
+/** The conditions that a join of two inputs tests. Many pairs of inputs have the same. */
 interface Link {
   readonly conditions: readonly Condition[]
   readonly selectivity: number
   readonly keys: HashKeys
-  /** If the right input is one item: joins it to a left input. Null if that lacks the item's `needs`. */
-  join: ((left: Joined) => Path) | null | undefined
+  /** If the right input is one item: joins it to a left input. */
+  join: ((left: Joined) => Path) | undefined
 }
 
-function linkOf(connecting: readonly Condition[], left: ReadonlySet<Rel>, right: ReadonlySet<Rel>): Link {
-  const conditions = onePerClass(connecting)
+function linkOf(conditions: readonly Condition[], left: ReadonlySet<Rel>, right: ReadonlySet<Rel>): Link {
   const keys = hashKeys(conditions, left, right)
   return { conditions, selectivity: combinedSelectivity(conditions), keys, join: undefined }
 }
 
-/** @param own the conditions on the item alone */
-function itemJoin(
-  item: Item,
-  own: readonly Condition[],
-  alone: Joined | undefined,
-  link: Link,
-  { left, outer, streams }: { left: ReadonlySet<Rel>; outer: ReadonlySet<Rel>; streams: boolean },
-): Link['join'] {
-  const available = new Set([...left, ...outer])
-  if (!subset(item.needs, available)) return null
-  const conditions = [...own, ...link.conditions]
-  const { joinTo, builder } = item
-  if (joinTo === undefined) {
-    const path = cheapest(item.paths(available, conditions))
-    const mayRescan = path.cost > cheapLookupCost && subset(item.needs, outer)
-    const once = alone ?? (mayRescan ? cheapest(item.paths(outer, own)) : undefined)
-    const lookup = { path, once, whole: readsOneTable(item) ? once : undefined }
-    return (input) => joinPair(input, alone, item.rels, link, lookup)
+/** The items of a search, and the conditions between them. */
+class Graph {
+  readonly items: readonly Item[]
+  readonly outer: ReadonlySet<Rel>
+  readonly edges: Edge[] = []
+  /** How each item is read by itself. Without that it is looked up. */
+  readonly alone: readonly (Joined | undefined)[]
+  readonly #own: readonly (readonly Condition[])[]
+  readonly #streams: boolean
+  readonly #links = new Map<string, Link>()
+
+  /** @param streams the first rows must come early, so items after the first are looked up if they can be */
+  constructor(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>, streams: boolean) {
+    this.items = items
+    this.outer = outer
+    this.#streams = streams
+    const own = (this.#own = ownConditions(items, conditions, outer))
+    this.alone = items.map((item, i) =>
+      !streams && subset(item.needs, outer) ? single(item, own[i], outer) : undefined,
+    )
+    const owner = ownersOf(items)
+    for (const [id, condition] of conditions.entries()) {
+      const touched = [...new Set([...condition.rels].flatMap((rel) => owner.get(rel) ?? []))].sort()
+      const mask = touched.reduce((bits, i) => bits | (1 << i), 0)
+      if (touched.length > 1) this.edges.push({ condition, id, items: touched, mask, rank: 0 })
+    }
+    // Items that several conditions join come first, so that a composite key stays recognizable. Then comes the largest
+    // selectivity, which makes an estimate independent of the join order (Swami and Schiefer, 1994).
+    for (const same of Map.groupBy(this.edges, (edge) => `${edge.items}`).values())
+      for (const edge of same) if (edge.condition.equivalence) edge.rank = same.length + selectivity(edge.condition)
   }
-  const id = [...item.rels, ...item.needs].reduce(
-    (sum, rel) => sum + signatureOf(rel.signature, -2 - item.rels.size),
-    0,
-  )
-  return (input) => {
-    spend(10)
-    const path = withFilter(joinTo(input, outer, streams), conditions)
-    const signature = input.signature && input.signature + id
-    return Object.assign(path, { signature, rows: builder.observed.rows(signature, path.rows) })
+
+  /**
+   * @param crossing the edges that have items in both inputs, and none outside them
+   * @param item the right input, or -1 for the items of `rightMask`
+   */
+  link(crossing: readonly Edge[], left: ReadonlySet<Rel>, right: ReadonlySet<Rel>, item: number, rightMask = 0): Link {
+    const tested = crossing.filter(
+      ({ condition: { equivalence }, rank, id }) =>
+        equivalence === undefined ||
+        !crossing.some((e) => e.condition.equivalence === equivalence && (e.rank - rank || id - e.id) > 0),
+    )
+    const key = tested.reduce((text, { id, mask }) => `${text} ${id}.${item < 0 ? mask & rightMask : ''}`, `${item}`)
+    return getOrInsert(this.#links, key, () =>
+      linkOf(
+        tested.map((edge) => edge.condition),
+        left,
+        right,
+      ),
+    )
+  }
+
+  /** Joins an item to an input that has its `needs`. */
+  joinItem(input: Joined, i: number, link: Link): Path {
+    link.join ??= this.#joinerOf(i, link, input)
+    return link.join(input)
+  }
+
+  #joinerOf(i: number, link: Link, first: Joined): (input: Joined) => Path {
+    const { outer } = this
+    const [item, own, alone] = [this.items[i], this.#own[i], this.alone[i]]
+    const conditions = [...own, ...link.conditions]
+    const { joinTo, builder, rels, needs } = item
+    if (joinTo === undefined) {
+      const path = cheapest(item.paths(new Set([...first.rels, ...outer]), conditions))
+      const mayPay = (path.cost > cheapLookupCost || first.rows > knobs.minJoinSwitchRows) && subset(needs, outer)
+      const once = alone ?? (mayPay ? cheapest(item.paths(outer, own)) : undefined)
+      const lookup = { path, once, whole: readsOneTable(item) ? once : undefined }
+      const kept = alone ?? (isRescan(path, once) ? once : undefined)
+      return (input) => joinPair(input, kept, rels, link, lookup)
+    }
+    const id = [...rels, ...needs].reduce((sum, rel) => sum + signatureOf(rel.signature, -2 - rels.size), 0)
+    const streams = this.#streams
+    return (input) => {
+      spend(10)
+      const path = withFilter(joinTo(input, outer, streams), conditions)
+      const signature = input.signature && input.signature + id
+      return Object.assign(path, { signature, rows: builder.observed.rows(signature, path.rows) })
+    }
   }
 }
 
-/** Every connected set of items from its best split in two. A set is a bit mask, so its subsets come before it. */
-function exhaustive(
-  items: readonly Item[],
-  edges: readonly Edge[],
-  own: readonly (readonly Condition[])[],
-  alone: readonly (Joined | undefined)[],
-  outer: ReadonlySet<Rel>,
-): Joined | undefined {
+/**
+ * Every connected set of items from its best split in two. A set is a bit mask, so its subsets come before it.
+ * @param bound the search drops what costs more
+ */
+function exhaustive(graph: Graph, bound: number): Joined | undefined {
+  const { items, edges, alone } = graph
   const full = (1 << items.length) - 1
   const best: (Joined | undefined)[] = new Array(full + 1).fill(undefined)
   /** By set: the items that share a condition or a lateral reference with it. */
   const near: number[] = new Array(full + 1).fill(0)
-  const references = items.map(({ needs }, i) =>
-    items.reduce((mask, { rels }, k) => ([...needs].some((rel) => rels.has(rel)) ? mask | (1 << k) : mask), 1 << i),
+  const needed = items.map(({ needs }) =>
+    items.reduce((mask, { rels }, k) => ([...needs].some((rel) => rels.has(rel)) ? mask | (1 << k) : mask), 0),
   )
-  for (const mask of [...edges.map((e) => e.mask), ...references])
+  for (const mask of [...edges.map((e) => e.mask), ...needed.map((others, i) => others | (1 << i))])
     for (let bit = 1; bit <= mask; bit *= 2) if (mask & bit) near[bit] |= mask
-  for (const [i, path] of alone.entries()) best[1 << i] = path
+  const least = new Float64Array(full + 1).fill(Infinity)
+  for (const [i, path] of alone.entries()) if (path) [best[1 << i], least[1 << i]] = [path, inputCost(path)]
   const links = new Map<number, Link>()
   spend((3 ** items.length) >> 2)
   for (let mask = 3; mask <= full; mask++) {
@@ -266,69 +328,49 @@ function exhaustive(
     if (mask === lowest) continue
     near[mask] = near[lowest] | near[mask ^ lowest]
     let chosen: Path | undefined
+    let limit = Math.min(Number.MAX_VALUE, bound * (1 + tolerance))
     for (let right = (mask - 1) & mask; right > 0; right = (right - 1) & mask) {
       const left = mask ^ right
-      const [l, r] = [best[left], best[right]]
-      if (l === undefined || (chosen !== undefined && l.cost >= chosen.cost)) continue
+      if (least[left] > limit) continue
       const only = (right & (right - 1)) === 0 ? 31 - Math.clz32(right) : -1
-      if (only < 0 && (r === undefined || (chosen !== undefined && l.cost + r.cost >= chosen.cost))) continue
-      const [from, to] = [left & near[right], only < 0 ? right & near[left] : right]
+      if (only < 0 ? least[left] + least[right] > limit : (needed[only] & ~left) !== 0) continue
+      const l = best[left]!
+      const r = best[right]
+      const from = left & near[right]
       // A product of a few rows pays if they are the key of a third relation.
       if (from === 0 && (only < 0 || !r || l.rows * r.rows > knobs.maxEarlyProductRows || !(near[left] & near[right])))
         continue
-      const rightRels = r?.rels ?? items[only].rels
-      let link = links.get(from * (full + 1) + to)
+      const key = (from * (full + 1) + (only < 0 ? right & near[left] : right)) * (only < 0 ? -1 : 1)
+      let link = links.get(key)
       if (link === undefined) {
         const crossing = edges.filter((e) => (e.mask & ~mask) === 0 && e.mask & left && e.mask & right)
-        link = linkOf(
-          crossing.map((e) => e.condition),
-          l.rels,
-          rightRels,
-        )
-        links.set(from * (full + 1) + to, link)
+        links.set(key, (link = graph.link(crossing, l.rels, r?.rels ?? items[only].rels, only, right)))
       }
-      if (only >= 0 && link.join === undefined)
-        link.join = itemJoin(items[only], own[only], r, link, { left: l.rels, outer, streams: false })
-      const joined = only < 0 ? joinPair(l, r, rightRels, link) : link.join?.(l)
-      // Of equal plans, the one in the written order stays.
-      if (joined !== undefined && (chosen === undefined || joined.cost < chosen.cost * (1 - 1e-12))) chosen = joined
+      const joined = only < 0 ? joinPair(l, r, r!.rels, link) : graph.joinItem(l, only, link)
+      // The last join's rows may be decoded. The others' mostly go to another join.
+      const cost = mask === full ? joined.cost : inputCost(joined)
+      if (cost > limit) continue
+      chosen = joined
+      limit = cost * (1 - tolerance)
     }
     if (chosen === undefined) continue
     const rels = new Set<Rel>()
-    for (const [i, item] of items.entries()) if (mask & (1 << i)) for (const rel of item.rels) rels.add(rel)
+    for (let i = 0; i < items.length; i++) if (mask & (1 << i)) for (const rel of items[i].rels) rels.add(rel)
     best[mask] = Object.assign(chosen, { rels })
+    least[mask] = inputCost(chosen)
   }
   return best[full]
 }
 
-/**
- * Starts with the smallest relation and adds whichever costs least; joins without a condition come last.
- *
- * @param alone how each item is read by itself; without that it is looked up
- */
-function greedy(
-  items: readonly Item[],
-  edges: readonly Edge[],
-  own: readonly (readonly Condition[])[],
-  alone: readonly (Joined | undefined)[],
-  outer: ReadonlySet<Rel>,
-  streams = false,
-): Joined {
+/** Starts with one item and adds whichever costs least; joins without a condition come last. */
+function greedy(graph: Graph, first: number, start: Joined): Joined {
+  const { items, edges, outer } = graph
   const left = new Set(items.keys())
-  let current: Joined | undefined
-  let first = -1
-  alone.forEach((path, i) => {
-    if (path === undefined || (current !== undefined && path.rows >= current.rows)) return
-    current = path
-    first = i
-  })
-  if (current === undefined) throw new Error('no relation can be read first')
   left.delete(first)
-  const rels = new Set(current.rels)
+  const rels = new Set(start.rels)
+  let current = start
   const available = new Set([...rels, ...outer])
   const most = Math.max(4, Math.floor(knobs.greedyJoinCandidates / items.length))
-  /** How each item is best looked up; found anew when there are more conditions to do that by. */
-  const lookups: { readonly by: number; readonly link: Link }[] = []
   while (left.size > 0) {
     const reachable = neighbours(edges, left)
     for (const i of left) if (items[i].joinTo !== undefined && !reachable.has(i)) reachable.set(i, [])
@@ -336,14 +378,8 @@ function greedy(
     let tried = 0
     for (const connectedOnly of [true, false]) {
       for (const i of connectedOnly ? reachable.keys() : left) {
-        const item = items[i]
-        if (!subset(item.needs, available)) continue
-        const connecting = reachable.get(i) ?? []
-        if (lookups[i]?.by !== connecting.length)
-          lookups[i] = { by: connecting.length, link: linkOf(connecting, rels, item.rels) }
-        const { link } = lookups[i]
-        link.join ??= itemJoin(item, own[i], alone[i], link, { left: rels, outer, streams })
-        const joined = link.join!(current)
+        if (!subset(items[i].needs, available)) continue
+        const joined = graph.joinItem(current, i, graph.link(reachable.get(i) ?? [], rels, items[i].rels, i))
         if (next === undefined || joined.cost + joined.rows * rowCost < next.joined.cost + next.joined.rows * rowCost)
           next = { joined, item: i }
         if (++tried === most) break
@@ -351,7 +387,7 @@ function greedy(
       if (next !== undefined) break
     }
     if (next === undefined) throw new Error('a relation depends on one that cannot be read before it')
-    current = { ...next.joined, rels }
+    current = Object.assign(next.joined, { rels })
     for (const r of items[next.item].rels) {
       rels.add(r)
       available.add(r)
@@ -362,8 +398,8 @@ function greedy(
 }
 
 /** Items that a condition connects with what is joined already, with all such conditions. */
-function neighbours(edges: readonly Edge[], left: ReadonlySet<number>): Map<number, Condition[]> {
-  const out = new Map<number, Condition[]>()
+function neighbours(edges: readonly Edge[], left: ReadonlySet<number>): Map<number, Edge[]> {
+  const out = new Map<number, Edge[]>()
   for (const edge of edges) {
     let missing = -1
     let count = 0
@@ -372,8 +408,7 @@ function neighbours(edges: readonly Edge[], left: ReadonlySet<number>): Map<numb
       missing = i
       count++
     }
-    if (count !== 1) continue
-    getOrInsert(out, missing, () => []).push(edge.condition)
+    if (count === 1) getOrInsert(out, missing, () => []).push(edge)
   }
   return out
 }
@@ -385,15 +420,15 @@ function neighbours(edges: readonly Edge[], left: ReadonlySet<number>): Map<numb
  */
 function joinPair(
   left: Joined,
-  rightAlone: Joined | undefined,
+  rightAlone: Path | undefined,
   rightRels: ReadonlySet<Rel>,
-  { conditions, selectivity, keys }: Link,
+  { conditions, selectivity: share, keys }: Link,
   lookup?: { readonly path: Path; readonly once: Path | undefined; readonly whole: Path | undefined },
 ): Path {
   spend(10 + conditions.length)
   const builder = builderOf(left.rels)
   const signature = left.signature && rightAlone?.signature && left.signature + rightAlone.signature
-  const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * selectivity
+  const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * share
   const factor = conditions.length === 0 ? 1 : (builder.fragmentInputs?.joinFactor(left.rels, rightRels) ?? 1)
   const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow * factor))
   const ways = rightAlone ? joinWays('inner', left, rightAlone, left.rels, rightRels, conditions, rows, keys) : []

@@ -46,6 +46,9 @@ export function problemPath(
 /** Paths are cached by the identity of their conditions, so those of one problem are derived once. */
 const derived = new WeakMap<readonly Condition[], readonly Condition[]>()
 
+/** Each order that no path has would search for it again. */
+const plain = new WeakMap<Problem, Path>()
+
 function joinedPath(
   problem: Problem,
   asked: readonly Condition[],
@@ -65,10 +68,10 @@ function joinedPath(
   const placed = problem.semi?.filter(isPlaced) ?? []
   const items = [...problem.items, ...placed.map((join) => semiItem(join, problem.items[0].builder))]
   const conditions = [...early, ...asked]
+  const search = (): Path => joinAll(items, conditions, available)
+  const unordered = (): Path => (asked.length + available.size === 0 ? getOrInsert(plain, problem, search) : search())
   const joined =
-    items.length === 0
-      ? undefined
-      : ((order && joinInOrder(items, conditions, available, order)) ?? joinAll(items, conditions, available))
+    items.length === 0 ? undefined : ((order && joinInOrder(items, conditions, available, order)) ?? unordered())
   let { rows, cost, startup, ordered } = joined ?? { rows: 1, cost: 0, startup: 0, ordered: true }
   const ways = (problem.semi ?? [])
     .filter((s) => !placed.includes(s))
@@ -96,7 +99,8 @@ function joinedPath(
     if (late.length > 0) operator = filtered(operator, late)
     return once.length === 0 ? operator : constantFilter(operator, once)
   }
-  return { rows, cost, startup, ordered, build }
+  const batched = joined?.batched && ways.length + late.length + once.length === 0
+  return { rows, cost, startup, ordered, batched, build }
 }
 
 function isNeverTrue({ scope, expr }: Condition): boolean {

@@ -9,7 +9,7 @@ import type { Operator } from '../../execute/execution.ts'
 import { Filter } from '../../execute/operators/basic.ts'
 import type { Expr, Query, SubLink } from '../../query.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
-import { columnOf, distinctCount } from '../cost/estimate.ts'
+import { distinctCount, subjectOf } from '../cost/estimate.ts'
 import { acts } from '../expressions/volatility.ts'
 import { normalize } from '../normalize/normalize.ts'
 import { hasOuterJoin } from '../normalize/outer-joins.ts'
@@ -211,7 +211,7 @@ function swapped(subquery: Path, leftRows: number): number {
 /** The share of the left rows that stay: those whose keys are among the right ones, if all of the smaller side's are. */
 function matchedShare(type: 'semi' | 'anti', keys: readonly EquiKey[], rightRows: number | undefined): number {
   const shares = keys.flatMap(({ condition: { scope }, left, right }) =>
-    columnOf(scope, left) === undefined || rightRows === undefined
+    subjectOf(scope, left) === undefined || rightRows === undefined
       ? []
       : [Math.min(1, Math.min(distinctCount(scope, right), rightRows) / distinctCount(scope, left))],
   )

@@ -82,6 +82,7 @@ export function memberPaths(
     cost: sum(unordered, (path) => path.cost) / share,
     startup: sum(unordered, (path) => path.startup) / share,
     ordered: false,
+    batched: unordered.length > 0 && unordered.every(([, path]) => path.batched),
     build: () => build(unordered, false, append(nearness(rel, unordered))),
   }
   if (wanted === undefined || !ways.some(([, paths]) => paths.some(({ ordered }) => ordered))) return [any]

@@ -323,7 +323,7 @@ test('runtime filters drop only rows that no join would keep', async () => {
   const expressions = new Expressions(draw)
   await db.script('set enable_nestloop = off; create table few as select * from t where id % 150 = 0; analyze')
   let filtered = 0
-  for (let i = 0; i < 80; i++) {
+  for (let i = 0; i < 110; i++) {
     const join = (alias: string) => {
       const [key, other] = draw.of([
         ['i4', 'i8'],

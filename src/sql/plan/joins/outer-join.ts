@@ -75,7 +75,9 @@ export function addLeftJoin(problem: Problem, left: Side, right: Side, on: reado
   }
   const unmatchedShare = (): number => {
     const { once, selectivity } = getOrInsert(ways, 0, () => prepare(new Set()))
-    return once === undefined ? 0.5 : Math.max(0.02, 1 - once.rows * selectivity)
+    if (once === undefined) return 0.5
+    const matches = once.rows * selectivity
+    return Math.max(0.02, 1 - matches) / Math.max(1, matches)
   }
   for (const rel of rels) rel.unmatchedShare = unmatchedShare
   problem.items.push({ rels, needs, builder, paths: () => [], joinTo })

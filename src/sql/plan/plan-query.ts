@@ -155,6 +155,8 @@ function selectEstimate(scope: PlanScope, from: Path): QueryEstimate {
   }
   if (having !== undefined) rows *= conjunctionSelectivity(conjuncts(having).map((e) => condition(scope, e)))
   if (windows.length > 0) add(from.ordered ? rows * rowCost : windows.length * sortCost(rows), !from.ordered)
+  // A set's rows count as work only: its function's guess of 1,000 would hide the few keys that policies look up.
+  if (query.hasSrf) add(rows * Math.max(...query.targets.map(({ expr }) => functionRows(scope, expr))) * rowCost, false)
   if (distinct !== undefined) {
     add(rows * rowCost, false)
     rows = Math.min(rows, valueCount(scope, distinct.length > 0 ? distinct : outputsOf(query).map(({ expr }) => expr)))

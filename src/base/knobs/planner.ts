@@ -118,7 +118,7 @@ export const plannerKnobs = {
   maxLookupCostShare: threshold(0.5, 0, 1e9),
   /** A runtime filter looks each key up twice, which pays only if it keeps less than this share of the rows. */
   runtimeFilterShare: threshold(0.5, 1e9, 0),
-  /** From this size, constant VALUES are evaluated lazily and an outer join may swap its sides. */
+  /** From this size, constant VALUES are evaluated lazily, an outer join may swap its sides, and a page is sorted after its joins. */
   largeFromItemRows: threshold(1000, 1),
   /** Subqueries of one plan that are costed again with a join condition or an order inside them. */
   maxSubqueryVariants: threshold(200, 1),

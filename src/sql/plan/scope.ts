@@ -270,8 +270,8 @@ export class PlanScope {
   carried: { readonly entry: number; readonly columns: () => readonly number[]; isUnread?: boolean } | undefined
   /** Above a Gather of partial aggregates: the register of each one's state, by exprKey. */
   partialStates: ReadonlyMap<string, number> | undefined
-  /** In a merged subquery: returns the outputs in which its parent rejects NULL. */
-  nonNullOutputs: (() => readonly Expr[]) | undefined
+  /** In a merged subquery: returns sets of outputs. Its parent rejects a row that is NULL in all of a set. */
+  nonNullOutputs: (() => readonly (readonly Expr[])[]) | undefined
 
   constructor(
     builder: PlanBuilder,

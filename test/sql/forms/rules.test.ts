@@ -76,7 +76,7 @@ const rules: Record<string, readonly (readonly [before: string, after: string | 
   valuesToList: [
     where('a in (values (1), (null))', 'a = any (array[1, null])'),
     where('a in (select 1)', 'a = any (array[1])'),
-    where('a in (select 1 where false)'),
+    where('a in (select 1 where false)', 'a = 1 and exists (select where false)'),
     where('a in (values (b), (1))'),
   ],
   orToList: [where('a = 1 or a = 2', 'a = any (array[1, 2])'), where('a = 1 or a = b'), where('a = 1 or b = 2')],
@@ -91,6 +91,17 @@ const rules: Record<string, readonly (readonly [before: string, after: string | 
     where('a is not distinct from 1', 'a = 1'),
     where('a is not distinct from null::int', 'a is null'),
     where('a is not distinct from b'),
+  ],
+  liftFixedKey: [
+    where(
+      '(a, b) in (select id, 2 from u order by id limit 2)',
+      'b = 2 and a in (select id from u order by id limit 2)',
+    ),
+    where('a in (select 3 from u where c > 1)', 'a = 3 and exists (select from u where c > 1)'),
+    where('a in (select count(*) from u)'),
+    where('a in (select row_number() over () from u)'),
+    where('a in (select 6 / (t.b - 1) from u where t.b <> 1 offset 0)'),
+    where('(a, b) not in (select c, 2 from u)'),
   ],
   liftOuterConditions: [
     where('exists (select from u where c = b and a = 1)', 'a = 1 and exists (select from u where c = b)'),

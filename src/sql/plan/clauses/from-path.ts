@@ -48,7 +48,7 @@ function dynamicPath(
   goal: number | undefined,
 ): Path | undefined {
   const { builder } = scope
-  if (builder.context.reads !== undefined || !knobs.adaptiveJoins || problem.alternatives.length > 0) return undefined
+  if (builder.context.reads !== undefined || !knobs.adaptiveJoins) return undefined
   const ranges = new Map(problem.conditions.map((c) => [c, c.rels.size === 1 ? lateRange(c.scope, c.expr) : undefined]))
   const late = allOf([...ranges.values()].flatMap((range) => range ?? []))
   if (late === undefined || late.ends.every(({ column }) => column.rows < knobs.minSampledRows)) return undefined

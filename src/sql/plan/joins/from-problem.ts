@@ -118,7 +118,8 @@ function addEntry(problem: Problem, scope: PlanScope, index: number, nullable: b
     const query = entry.kind === 'cte' ? read : withLocks(scope, index, read)
     const parent = entry.kind === 'cte' ? scope.outer(entry.up) : scope
     const inner = new PlanScope(scope.builder, query, parent, scope.problem, reader)
-    inner.nonNullOutputs = () => nonNullColumns(scope, index).map((column) => outputsOf(query)[column - 1].expr)
+    inner.nonNullOutputs = () =>
+      nonNullColumns(scope, index).map((set) => set.map((column) => outputsOf(query)[column - 1].expr))
     const plain = opens(dropUnusedWindows(inner, read) ?? read)
     if (plain && !keepsOrder(scope, index, query) && !query.targets.some((t) => acts(scope, t.expr))) {
       const open = (into: Problem) => openUp(into, scope, index, inner, nullable)

@@ -6,11 +6,13 @@
 
 import { getOrInsert, knobs } from '../../../base/index.ts'
 import { spend } from '../../bind/effort.ts'
+import type { Operator } from '../../execute/execution.ts'
 import { firstUserOid } from '../../types/oids.ts'
-import { selectivity } from '../cost/estimate.ts'
+import { columnOf, selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { signatureOf } from '../cost/observed-rows.ts'
-import { built, cheapest, type Order, type Path, rowCost } from '../paths/access-path.ts'
+import { built, cheapest, type Order, type Path, rowCost, sortCost } from '../paths/access-path.ts'
+import { planSort } from '../plan-query.ts'
 import type { PlanBuilder } from '../scope.ts'
 import {
   builderOf,
@@ -74,7 +76,7 @@ export function joinAll(items: readonly Item[], conditions: readonly Condition[]
 }
 
 /**
- * A plan that has the order without sorting: one item is read in it, and the others are looked up for each of its rows. For an
+ * A plan that needs no sort after its joins: one item is read in order, and the others are looked up for each of its rows. For an
  * order without keys, the cheapest such plan, which returns its first rows early.
  */
 export function joinInOrder(
@@ -109,8 +111,24 @@ export function joinInOrder(
   }
   const sorted = relsOf(order.scope, order.keys[0].expr)
   const first = items.findIndex((item) => subset(sorted, item.rels) && subset(item.needs, outer))
-  const paths = first < 0 ? [] : items[first].paths(outer, own[first], order).filter((p) => p.ordered)
-  return paths.length === 0 ? undefined : startingWith(first, cheapest(paths))
+  if (first < 0) return undefined
+  const item = items[first]
+  const paths = item.paths(outer, own[first], order).filter((p) => p.ordered)
+  const best = paths.length === 0 ? undefined : cheapest(paths)
+  const early = items.length > 1 ? sortedEarly(item, () => cheapest(item.paths(outer, own[first])), order) : undefined
+  const costOfShare = ({ startup, cost }: Path): number => startup + (cost - startup) * order.share
+  const path = early && (!best || early.cost < costOfShare(best)) ? early : best
+  return path && startingWith(first, path)
+}
+
+/** A few rows are sorted before the joins, so that only those of the page are joined. */
+function sortedEarly(item: Item, read: () => Path, { scope, keys, goal }: Order): Path | undefined {
+  const isOwn = keys.every(({ expr }) => columnOf(scope, expr) !== undefined && subset(relsOf(scope, expr), item.rels))
+  const input = isOwn && goal !== undefined && item.joinTo === undefined && knobs.limitPushdown ? read() : undefined
+  if (input === undefined || input.rows <= goal! || input.rows > knobs.largeFromItemRows) return undefined
+  const cost = item.builder.penalty('sort') + input.cost + sortCost(input.rows)
+  const build = (): Operator => planSort(scope, built(input), keys, undefined)
+  return { rows: input.rows, startup: cost, cost, ordered: true, build }
 }
 
 function joinGroup(items: readonly Item[], conditions: readonly Condition[], outer: ReadonlySet<Rel>): Joined {

@@ -28,18 +28,18 @@ export type Alternative = (problem: Problem, best: number) => { problem: Problem
 
 /** @param join the semi-join that tests the condition, if any */
 export function alternative(test: Condition, join: SemiJoin | undefined, lookup: Condition | undefined): Alternative {
-  let made: ReturnType<Alternative> | null
+  const known = new WeakMap<Problem, ReturnType<Alternative>>()
   return (problem, best) => {
-    if (made !== undefined) return made ?? undefined
+    if (known.has(problem)) return known.get(problem)
     const keys =
       lookup === undefined && knobs.listLookup && !test.scope.builder.disabled('hashjoin')
         ? keyJoin(test, best)
         : undefined
     if (keys === tooCheap) return undefined
     const added = lookup === undefined ? keys : { items: [], conditions: [lookup] }
-    made =
+    const made =
       added === undefined
-        ? null
+        ? undefined
         : {
             startup: lookup === undefined ? 0 : (join?.wholeCost() ?? 0),
             problem: {
@@ -49,7 +49,8 @@ export function alternative(test: Condition, join: SemiJoin | undefined, lookup:
               alternatives: [],
             },
           }
-    return made ?? undefined
+    known.set(problem, made)
+    return made
   }
 }
 

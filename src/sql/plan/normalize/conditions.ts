@@ -16,7 +16,7 @@ import { acts } from '../expressions/volatility.ts'
 import { containsSublink } from '../joins/rel.ts'
 import { isJoinable } from '../joins/semi-join.ts'
 import { decide } from '../parameter-values.ts'
-import type { PlanScope } from '../scope.ts'
+import { type PlanScope, refersOut } from '../scope.ts'
 import { dropDecidedBranches } from './branches.ts'
 import { equatedSides } from './operands.ts'
 import { type Rule, rewrite } from './rule.ts'
@@ -26,6 +26,7 @@ export const conditionRules: readonly Rule<Expr>[] = [
   dropTruthTest,
   allToAny,
   valuesToList,
+  liftFixedKey,
   splitRowSubquery,
   notDistinctToEqual,
   liftOuterConditions,
@@ -125,6 +126,30 @@ function valuesToList(scope: PlanScope, e: Expr): Expr | undefined {
   if (!isOneExpression(isValues ? { ...query, entries: [] } : query) || query.entries.length > 1) return undefined
   const items = isValues ? entry.rows.map((row) => row[output.column - 1]) : [output]
   return items[0].type === output.type ? anyOf(scope, e.left![0], e.operators![0], items) : undefined
+}
+
+/** `(a, b) IN (SELECT x, 1 …)` becomes `b = 1 AND a IN (SELECT x …)`. Without other keys, EXISTS remains. */
+function liftFixedKey(scope: PlanScope, e: Expr): Expr | undefined {
+  if (e.kind !== 'sublink' || e.link !== 'any' || e.test !== '=') return undefined
+  const { query, left, funcs, operators } = e as Required<SubLink>
+  if (query.setOperation || query.distinct || query.groupingSets || query.hasSrf || query.windows.length > 0)
+    return undefined
+  const outputs = outputsOf(query)
+  const at = outputs.findIndex(
+    ({ expr }) => !usesLevel(expr, 0) && !refersOut(scope, (level) => usesLevel(expr, level)),
+  )
+  if (at < 0 || acts(scope, e)) return undefined
+  const value = outputs[at].expr
+  if (deriveAll(scope.builder.context, scope, [value]).strength !== 'default') return undefined
+  const result = { type: boolOid, typmod: -1 }
+  const rest = { ...query, targets: query.targets.filter((target) => target !== outputs[at]) }
+  const others = <T>(list: readonly T[]): T[] => list.toSpliced(at, 1)
+  return conjunction([
+    { kind: 'func', func: funcs[at], operator: operators[at], args: [left[at], value], ...result },
+    left.length === 1
+      ? { kind: 'sublink', link: 'exists', query: rest, ...result }
+      : { ...e, query: rest, left: others(left), funcs: others(funcs), operators: others(operators) },
+  ])
 }
 
 /** `a = 1 OR a = $1` becomes `a = ANY (ARRAY[1, $1])`, which is one search of an index, in its order. */

@@ -5,7 +5,7 @@ import { spend } from '../../bind/effort.ts'
 import { walkExpr } from '../../bind/expression-walk.ts'
 import { conjuncts, sameExpr } from '../../bind/scope.ts'
 import { operatorByOid } from '../../functions/registry.ts'
-import type { Expr, FromNode, Query, Var } from '../../query.ts'
+import type { Expr, FromNode, Query } from '../../query.ts'
 import { acts, hasVolatile } from '../expressions/volatility.ts'
 import { subqueryKeys } from '../paths/list-lookup.ts'
 import { isPlainlyStored } from '../plan.ts'
@@ -14,6 +14,12 @@ import { columnsRead } from '../unread-columns.ts'
 import { equatedSides } from './operands.ts'
 
 type Join = FromNode & { kind: 'join' }
+
+/** At least one of these columns of the entry is not NULL. */
+interface NonNull {
+  readonly entry: number
+  readonly columns: readonly number[]
+}
 
 export function hasOuterJoin(node: FromNode): boolean {
   return node.kind === 'join' && (node.join !== 'inner' || hasOuterJoin(node.left) || hasOuterJoin(node.right))
@@ -26,18 +32,17 @@ export function reduceOuterJoins(scope: PlanScope, query: Query): Query | undefi
   return from.every((node, i) => node === query.from[i]) ? undefined : { ...query, from }
 }
 
-/** Returns the columns of an entry in which a NULL keeps the entry's row out of the query's result. */
-export function nonNullColumns(scope: PlanScope, entry: number): number[] {
-  const found: number[] = []
+/** Returns sets of an entry's columns. A row that is NULL in all columns of a set stays out of the query's result. */
+export function nonNullColumns(scope: PlanScope, entry: number): (readonly number[])[] {
+  const found: (readonly number[])[] = []
   reducedFrom(scope, (leaf, nonNull) => {
-    if (leaf === entry)
-      found.push(...nonNull.filter((v) => v.entry === entry && v.column > 0).map(({ column }) => column))
+    if (leaf === entry) found.push(...nonNull.filter((v) => v.entry === entry).map(({ columns }) => columns))
   })
   return found
 }
 
-function reducedFrom(scope: PlanScope, atLeaf: (entry: number, nonNull: readonly Var[]) => void): FromNode[] {
-  const visit = (node: FromNode, above: readonly Var[]): FromNode => {
+function reducedFrom(scope: PlanScope, atLeaf: (entry: number, nonNull: readonly NonNull[]) => void): FromNode[] {
+  const visit = (node: FromNode, above: readonly NonNull[]): FromNode => {
     spend(1 + above.length)
     if (node.kind === 'entry') {
       atLeaf(node.entry, above)
@@ -51,7 +56,7 @@ function reducedFrom(scope: PlanScope, atLeaf: (entry: number, nonNull: readonly
     const [left, right] = [visit(node.left, keepsLeft ? above : both), visit(node.right, keepsRight ? above : both)]
     return join === node.join && left === node.left && right === node.right ? node : { ...node, join, left, right }
   }
-  const outputs = scope.nonNullOutputs?.().flatMap((e) => nonNullIfKnown(scope, e)) ?? []
+  const outputs = scope.nonNullOutputs?.().flatMap((set) => inEach(set.map((e) => nonNullIfKnown(scope, e)))) ?? []
   const required = [...nonNullIfTrue(scope, scope.query.where), ...outputs]
   return scope.query.from.map((node) => visit(node, required))
 }
@@ -63,17 +68,24 @@ function includes(node: FromNode, entry: number): boolean {
 
 const isStrict = (scope: PlanScope, func: number): boolean => functionRow(scope.builder.context, func)?.strict === true
 
+/** Returns what holds whichever of the alternatives does. */
+function inEach([first, ...others]: readonly (readonly NonNull[])[]): NonNull[] {
+  return first.flatMap(({ entry, columns }) => {
+    const all = new Set(columns)
+    for (const alternative of others) {
+      spend(alternative.length)
+      const own = alternative.filter((v) => v.entry === entry)
+      if (own.length === 0) return []
+      for (const column of (own.find((v) => v.columns.every((c) => all.has(c))) ?? own[0]).columns) all.add(column)
+    }
+    return { entry, columns: [...all] }
+  })
+}
+
 /** Returns the query's columns that cannot be NULL if the condition is true. */
-function nonNullIfTrue(scope: PlanScope, e: Expr | undefined): Var[] {
+function nonNullIfTrue(scope: PlanScope, e: Expr | undefined): NonNull[] {
   if (e?.kind === 'and') return e.args.flatMap((arg) => nonNullIfTrue(scope, arg))
-  if (e?.kind === 'or') {
-    const [first, ...others] = e.args.map((arg) => nonNullIfTrue(scope, arg))
-    // Different columns of one entry still need a row of that entry, which column 0 stands for.
-    return first.flatMap((v) => {
-      if (others.every((arm) => arm.some((w) => w.entry === v.entry && w.column === v.column))) return v
-      return others.every((arm) => arm.some((w) => w.entry === v.entry)) ? { ...v, column: 0 } : []
-    })
-  }
+  if (e?.kind === 'or') return inEach(e.args.map((arg) => nonNullIfTrue(scope, arg)))
   if (e?.kind === 'isnull') return e.negated && !e.row ? nonNullIfKnown(scope, e.arg) : []
   if (e?.kind === 'booltest') return e.negated === (e.test === 'unknown') ? nonNullIfKnown(scope, e.arg) : []
   if (e?.kind === 'anyall') return e.any && isStrict(scope, e.func) ? nonNullIfKnown(scope, e.left) : []
@@ -88,11 +100,11 @@ function nonNullIfTrue(scope: PlanScope, e: Expr | undefined): Var[] {
 }
 
 /** Returns the query's columns that make the expression NULL if they are. */
-function nonNullIfKnown(scope: PlanScope, e: Expr): Var[] {
+function nonNullIfKnown(scope: PlanScope, e: Expr): NonNull[] {
   spend(1)
   switch (e.kind) {
     case 'var':
-      return e.up === 0 && e.column > 0 ? [e] : []
+      return e.up === 0 && e.column > 0 ? [{ entry: e.entry, columns: [e.column] }] : []
     case 'func':
       return isStrict(scope, e.func) ? e.args.flatMap((arg) => nonNullIfKnown(scope, arg)) : []
     case 'not':

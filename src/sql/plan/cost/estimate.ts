@@ -170,8 +170,11 @@ export function distinctCount(scope: PlanScope, expr: Expr): number {
   const column = subjectOf(scope, expr)
   if (column === undefined) return distinctGuess
   const d = column.statistics?.distinct
-  if (d !== undefined && d !== 0) return Math.max(1, d > 0 ? d : -d * column.rows)
+  // Values that did not repeat in the first few rows of a table may well do so later.
+  const described = Math.min(column.rows, Math.sqrt(2 * column.analyzed * column.rows))
+  if (d !== undefined && (d > 0 || (d < 0 && described === column.rows))) return Math.max(1, d > 0 ? d : -d * described)
   if (isUnique(scope, column.relation, column.column)) return Math.max(1, column.rows)
+  if (d !== undefined && d < 0) return Math.max(1, -d * described)
   return Math.max(1, Math.min(distinctGuess, column.rows))
 }
 

@@ -194,7 +194,8 @@ function single(item: Item, own: readonly Condition[], outer: ReadonlySet<Rel>):
     Math.round(Math.log(Math.max(1, path.rows)) / Math.log(knobs.planRowTolerance)),
   )
   const signature = isRepeated ? undefined : rels.reduce((sum, rel) => sum + signatureOf(rel.signature, variant), 0)
-  // Fractions of a row, mostly from correlated conditions, would make every later join look free.
+  // Fractions of a row, mostly from correlated conditions, would make every later join look free. The results of joins keep
+  // theirs, or their estimates would depend on the join order.
   const rows = outer.size > 0 ? path.rows : Math.max(1, path.rows)
   return { ...path, rows: item.builder.observed.rows(signature, rows), signature, rels: item.rels }
 }
@@ -450,7 +451,7 @@ function joinPair(
   const signature = left.signature && rightAlone?.signature && left.signature + rightAlone.signature
   const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * share
   const factor = conditions.length === 0 ? 1 : (builder.fragmentInputs?.joinFactor(left.rels, rightRels) ?? 1)
-  const rows = builder.observed.rows(signature, Math.max(signature ? 1 : 1e-6, left.rows * perLeftRow * factor))
+  const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow * factor))
   const ways = rightAlone ? joinWays('inner', left, rightAlone, left.rels, rightRels, conditions, rows, keys) : []
   if (lookup !== undefined) {
     const loop = { left, inner: lookup.path, whole: lookup.whole, keys, builder }

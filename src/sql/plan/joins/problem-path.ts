@@ -14,13 +14,13 @@ import { filtered } from '../cost/plan-estimates.ts'
 import { compile } from '../expressions/compile.ts'
 import { constantOf } from '../expressions/constant-folding.ts'
 import { acts } from '../expressions/volatility.ts'
-import { built, compileAll, type Order, type Path, rowCost } from '../paths/access-path.ts'
+import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
 import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
 import { withDerivedFilters } from './or-conditions.ts'
 import { type Condition, containsSublink, type Rel, relsOf, subset } from './rel.ts'
-import { joinedBy, type SemiJoin, semiItem } from './semi-join.ts'
+import { joinedBy, lateCost, type SemiJoin, semiItem } from './semi-join.ts'
 
 /**
  * @param asked conditions from outside, which may read the `available` relations
@@ -84,7 +84,7 @@ function joinedPath(
       return way
     })
   // A subplan runs for each row, or fills a hash table. The estimate makes an index on its rows the cheaper way.
-  cost += rows * rowCost * late.length
+  cost += rows * lateCost(late)
   if (once.some((c) => !c.hasSublink && isNeverTrue(c))) [rows, startup, cost] = [1e-6, 0, 0]
   const build = (): Operator => {
     for (const {

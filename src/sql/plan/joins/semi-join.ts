@@ -4,11 +4,12 @@
  * joined to its relations first.
  */
 import { knobs, probe } from '../../../base/index.ts'
-import { conjuncts, raise, usesLevel } from '../../bind/scope.ts'
+import { conjuncts, raise, someChild, usesLevel } from '../../bind/scope.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { Filter } from '../../execute/operators/basic.ts'
 import type { Expr, Query, SubLink } from '../../query.ts'
 import { unbatchedCost } from '../cluster-planning.ts'
+import { isCorrelated } from '../correlation.ts'
 import { distinctCount, subjectOf } from '../cost/estimate.ts'
 import { acts } from '../expressions/volatility.ts'
 import { normalize } from '../normalize/normalize.ts'
@@ -244,7 +245,17 @@ function narrowed(
     const joined = ways.reduce((operator, way) => joinedBy(way, operator), built(path))
     return late.length === 0 ? joined : new Filter(joined, compileAll(late))
   }
-  return { ...path, rows, cost, build }
+  return { ...path, rows, cost: cost + rows * lateCost(late), build }
+}
+
+/** One run of a correlated subquery, before it is planned: a start, a search of an index and some rows. */
+const subplanCost = 1
+
+/** Returns the cost, for one row, of the conditions that are tested after the joins. */
+export function lateCost(late: readonly Condition[]): number {
+  const repeats = (scope: PlanScope, e: Expr): boolean =>
+    (e.kind === 'sublink' && isCorrelated(scope, e.query)) || someChild(e, (child) => repeats(scope, child))
+  return late.reduce((sum, c) => sum + (c.hasSublink && repeats(c.scope, c.expr) ? subplanCost : rowCost), 0)
 }
 
 /** x IN (SELECT y …) as x = y, read inside the sub-query. */

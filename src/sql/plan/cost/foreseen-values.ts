@@ -39,7 +39,11 @@ const clockValues = /^(current_(timestamp|date|time)|localtime(stamp)?)$/
 
 /** Returns undefined if only an execution can compute the value. */
 export function foresee(scope: PlanScope, expr: Expr): Foreseen | undefined {
-  if (expr.kind === 'var') return undefined
+  if (expr.kind === 'var') {
+    // A subquery sees its parent's value as a column.
+    const source = expr.up > 0 && expr.column > 0 ? scope.outer(expr.up).sources[expr.entry] : undefined
+    return source?.kind === 'inlined' ? foresee(source.scope, source.exprs[expr.column - 1]) : undefined
+  }
   let [isKnown, varies] = [true, false]
   const visit = (e: Expr, functions: readonly number[], args?: readonly Expr[]): Expr => {
     if (!isKnown) return e

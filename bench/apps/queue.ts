@@ -78,7 +78,7 @@ async function runQueue(name: SystemName, workload: Workload, seconds: number, r
   await using cleanup = new AsyncDisposableStack()
   const archive = mkdtempSync(join(tmpdir(), 'bench-archive-'))
   cleanup.defer(() => rmSync(archive, { recursive: true, force: true }))
-  const { url } = cleanup.use(await startSystem(name, ['--archive', archive]))
+  const { url } = cleanup.use(await startSystem(name, name === 'postgresql' ? [] : ['--archive', archive]))
   const workers = await workload(url, cleanup)
   const jobs = new Array<number>(periods).fill(0)
   let taken = 0

@@ -44,7 +44,8 @@ test('a change rebuilds exactly the keys that depend on it', async () => {
     create function quoted(int) returns int immutable language sql as 'select $1';
     create function bound(text) returns text immutable return upper($1);
     create table t (id int primary key, plain text, de text collate "de-x-icu", ci citext, loose text collate loose, at timestamptz, tags tagged[]);
-    create index none_plain on t (plain, at, (id + 1), (at at time zone 'UTC'), md5(de)) where plain < 'm' and id > 0; create unique index none_unique on t (de);
+    create index none_plain on t (plain, at, (id + 1), (at at time zone 'UTC'), md5(de)) where plain < 'm' and id > 0; create unique index none_unique on t (de text_pattern_ops);
+    create unique index icu_unique on t (de);
     create index icu_order on t (de); create index icu_predicate on t (id) where de < 'm'; create index icu_unicode_loose on t using hash (loose);
     create index unicode_lower on t (lower(plain)); create index unicode_regexp on t (id) where plain ~ '\\w'; create index unicode_bound on t (bound(plain));
     create index unicode_nested on t (tags); create index unicode_trigrams on t using gin (plain gin_trgm_ops); alter table t add constraint unicode_key unique (ci);
@@ -71,7 +72,7 @@ test('a change rebuilds exactly the keys that depend on it', async () => {
   assert.deepEqual(await column(cluster, 1, "select distinct state from lattice_jobs where kind ~ 'index'"), [
     'succeeded',
   ])
-  assert.match(await planOf(cluster, 1, "select from t where de > 'b'"), /icu_order/)
+  assert.match(await planOf(cluster, 1, "select from t where de > 'b'"), /icu_(order|unique)/)
 })
 
 test('nodes with different versions never share the keys of an index', async () => {

@@ -6,7 +6,7 @@ import { Execution } from '../../../src/sql/execute/execution.ts'
 export const memory = { total: '16GiB' }
 export const eagerMoves = { minMovedMicros: 0, threadDemandMicros: 0, maxMovedMicros: 1e9, movedBatchBytes: 256 }
 
-/** Every query competes with others, and yields at every second of its first checks of the clock. */
+/** Every query competes with others, and yields at every second of its first checks of the clock. A slow machine checks after each row. */
 export function contend(t: TestContext): void {
   t.mock.method(Scheduler.prototype, 'isContended', () => true)
   const spent = Object.getOwnPropertyDescriptor(Execution.prototype, 'spent')!
@@ -16,7 +16,7 @@ export function contend(t: TestContext): void {
     get() {
       const count = checks.get(this) ?? 0
       checks.set(this, count + 1)
-      return spent.get!.call(this) || (count < 8 && count % 2 === 0)
+      return spent.get!.call(this) || (count < 64 && count % 2 === 0)
     },
   })
 }

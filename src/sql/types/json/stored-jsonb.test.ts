@@ -48,3 +48,15 @@ test('reading a field decodes no other', (t) => {
   assert.equal(formatJsonb((object.get('a') as JsonObject).get('b')!), '1')
   assert.equal(mock.callCount(), 0)
 })
+
+test('nested arrays are read without recursion', () => {
+  const depth = 50_000
+  const out = new ByteWriter()
+  // Each array has one member and offsets of four bytes. The innermost holds null.
+  for (let i = 0; i < depth; i++) out.u8(10)
+  out.u8(0)
+  for (let i = 0; i < depth; i++) for (const word of [1 + 9 * i, 1]) out.u32(word)
+  let levels = 0
+  for (let value = readStoredJsonb(out.buffer, 0, out.length); Array.isArray(value); value = value[0]) levels++
+  assert.equal(levels, depth)
+})

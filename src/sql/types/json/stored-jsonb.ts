@@ -162,10 +162,29 @@ function encodeKey(key: string): number {
 function valueAt(bytes: Uint8Array, start: number, end: number): Jsonb {
   const tag = bytes[start]
   if (tag >= objectTag) return new StoredObject(bytes, start, end)
-  if (tag >= arrayTag) return members(bytes, start, end, 0, 1, valueAt)
+  if (tag >= arrayTag) return arrayAt(bytes, start, end)
   if (tag === stringTag) return decodeUtf8(bytes, start + 1, end)
   if (tag === numberTag) return numberAt(bytes, start + 1, end)
   return tag === nullTag ? jsonNull : tag === trueTag
+}
+
+/** The arrays within the one that is being decoded, which are still empty. */
+const unfilled: { readonly items: Jsonb[]; readonly start: number; readonly end: number }[] = []
+
+function itemAt(bytes: Uint8Array, start: number, end: number): Jsonb {
+  if (bytes[start] < arrayTag || bytes[start] >= objectTag) return valueAt(bytes, start, end)
+  const items: Jsonb[] = []
+  unfilled.push({ items, start, end })
+  return items
+}
+
+/** A loop, since a stored value must be readable whatever the size of compiled stack frames. */
+function arrayAt(bytes: Uint8Array, start: number, end: number): Jsonb[] {
+  if (unfilled.length > 0) unfilled.length = 0
+  const outermost = members(bytes, start, end, 0, 1, itemAt)
+  for (let array = unfilled.pop(); array !== undefined; array = unfilled.pop())
+    for (const item of members(bytes, array.start, array.end, 0, 1, itemAt)) array.items.push(item)
+  return outermost
 }
 
 function numberAt(bytes: Uint8Array, start: number, end: number): Numeric {

@@ -113,13 +113,17 @@ test('a tab takes over from a closed one, reports a full or evicted storage, and
   const hasError = (page: Page, code: string) =>
     until(code, patienceMs, async () => (await page.evaluate('client.device.get().error?.code')) === code)
   const evict = () => devTools.send('Storage.clearDataForOrigin', { origin, storageTypes: 'indexeddb' })
-  site.isReachable = false
-  await mark(tab, 'a1', 'kept')
-  await evict()
-  await hasError(tab, 'storage_evicted')
-  site.isReachable = true
-  await tab.evaluate('client.dismiss().then(() => client.reconnect())')
-  await allShow([tab], 'live,a1:alone kept')
+  // An eviction may interrupt the writes that follow an edit.
+  const kept = Array.from({ length: 8 }, (_, i) => `kept${i}`)
+  for (const token of kept) {
+    site.isReachable = false
+    await mark(tab, 'a1', token)
+    await evict()
+    await hasError(tab, 'storage_evicted')
+    site.isReachable = true
+    await tab.evaluate('client.dismiss().then(() => client.reconnect()).then(() => client.settled())')
+  }
+  await allShow([tab], `live,a1:alone ${kept.join(' ')}`)
   await tab.goto(`${site.url}?idle`)
   await evict()
   await devTools.send('Storage.overrideQuotaForOrigin', { origin, quotaSize: 100_000 })
@@ -130,7 +134,7 @@ test('a tab takes over from a closed one, reports a full or evicted storage, and
   await devTools.send('Storage.overrideQuotaForOrigin', { origin })
 
   const tabs = [tab, ...(await twoTabs(context, site.url))]
-  await allShow(tabs, 'live,a1:alone kept')
+  await allShow(tabs, `live,a1:alone ${kept.join(' ')}`)
   await tab.evaluate('client.signOut()')
   await allShow(tabs, 'error')
   const stored = await tab.evaluate(`indexedDB.databases().then(([{ name }]) => new Promise((resolve) => {

@@ -47,6 +47,8 @@ export class IndexedDbStorage implements DeviceStorage {
   #database: Promise<Database> | undefined
   #listener = (): void => {}
   #hasWritten = false
+  /** Each fails a running transaction. Chromium may send those no event when it closes their connection. */
+  readonly #running = new Set<(error: unknown) => void>()
 
   constructor(name: string) {
     this.#name = name
@@ -128,14 +130,15 @@ export class IndexedDbStorage implements DeviceStorage {
       this.#database = undefined
       throw error
     }
-    return new Promise((resolve, reject) => {
-      body(transaction.objectStore(storeName), (error) => {
-        reject(error)
-        transaction.abort()
-      })
-      transaction.oncomplete = () => resolve()
-      transaction.onabort = () => reject(transaction.error)
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    body(transaction.objectStore(storeName), (error) => {
+      reject(error)
+      transaction.abort()
     })
+    transaction.oncomplete = () => resolve()
+    transaction.onabort = () => reject(transaction.error)
+    this.#running.add(reject)
+    await promise.finally(() => this.#running.delete(reject))
   }
 
   #open(): Promise<Database> {
@@ -146,10 +149,14 @@ export class IndexedDbStorage implements DeviceStorage {
       request.onsuccess = () => {
         const database = request.result
         // The browser or a script is deleting it. The next read finds it empty.
-        database.onclose = database.onversionchange = () => {
+        database.onversionchange = () => {
           database.close()
           this.#database = undefined
           this.#listener()
+        }
+        database.onclose = () => {
+          for (const fail of this.#running) fail(new Error('the browser closed it'))
+          database.onversionchange()
         }
         resolve(database)
       }

@@ -54,7 +54,6 @@ export class Replica {
   update(change: (state: DeviceState, writes: RowWrites) => void, committed?: () => void): Promise<void> {
     return this.#run(async () => {
       const { state, written } = await this.#write(change)
-      this.error = undefined
       try {
         await this.#load(state, written)
       } catch (error) {
@@ -98,6 +97,7 @@ export class Replica {
       change(state, writes)
       return new Map<string, unknown>([...writes, [stateKey, state]])
     })
+    this.error = undefined
     this.#storage.tabs?.announce()
     const written = new Map<string, LoadedRows>()
     for (const [key, rows] of writes) if (rows) written.set(key, { stamp: state.queries[key].stamp, rows })

@@ -1,5 +1,6 @@
 /** Incremental sort: the input is sorted by the first keys, so each run of equal ones is sorted by itself. */
 import { END, ROW, type Step } from '../../../base/index.ts'
+import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
 import type { Batch } from '../vector/batch.ts'
@@ -25,9 +26,9 @@ export class PartialSort extends OneInput {
     this.#runs = new Runs(input, keys.slice(0, sortedKeys), isOrderVisible)
     this.#sort = new Sort(this.#runs, keys, typeOfRegister, limit?.count, limit?.offset)
   }
-  /** A run ends only with the next one's first row, and the batches in which rows are read double. */
+  /** A run ends only with the next one's first row, and the last run may have more rows than are wanted. */
   override expect(rows: number): void {
-    this.rowGoal = rows
+    this.rowGoal = this.#runs.rowGoal = rows
     this.input.expect(2 * (rows + 1))
   }
   override require(needed: ReadonlySet<number>): void {
@@ -65,9 +66,10 @@ class Runs extends SortedInput {
   #rest: Batch | undefined = undefined
   #hasRows = false
   #isCut = false
+  #hasRead = false
 
   start(x: Execution): void {
-    this.isLast = false
+    this.isLast = this.#hasRead = false
     this.#rest = undefined
     super.open(x)
   }
@@ -82,6 +84,8 @@ class Runs extends SortedInput {
       this.#hasRows = true
       return ROW
     }
+    if (!this.#hasRead) this.reader.pauseAfter = this.rowGoal < batchCapacity ? Math.ceil(this.rowGoal) + 1 : 0
+    this.#hasRead = true
     const step = this.reader.nextBatch(x)
     this.isLast = step === END
     if (step !== ROW) return step

@@ -23,6 +23,8 @@ export function batchRows(x: Execution, goal: number, returned: number): number 
 /** Reads any operator in batches. It collects the rows of one that has none. */
 export class BatchReader implements BatchSource {
   batch: Batch | undefined = undefined
+  /** If positive, a collected batch ends after so many more rows, which may be all that the consumer needs. */
+  pauseAfter = 0
   readonly #input: Operator
   readonly #limited: Operator
   readonly #needed: ReadonlySet<number>
@@ -94,6 +96,7 @@ export class BatchReader implements BatchSource {
     const vectors = this.#columns.map((values) => valueVector(values, count))
     this.batch = new BareBatch(count, this.#arena, x.r).with(this.#registers!, vectors)
     this.#count = this.#bytes = 0
+    this.pauseAfter = Math.max(0, this.pauseAfter - count)
     return ROW
   }
 
@@ -124,7 +127,7 @@ export class BatchReader implements BatchSource {
     this.#limit =
       this.#isOrdered() || !knobs.batchExecution
         ? 1
-        : Math.min(grown, Math.max(x.pace, knobs.firstCollectedRows), batchCapacity)
+        : Math.min(grown, this.pauseAfter || grown, Math.max(x.pace, knobs.firstCollectedRows), batchCapacity)
   }
 
   #collect(x: Execution): Step {

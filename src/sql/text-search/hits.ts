@@ -34,21 +34,32 @@ export function countBelow(list: ArrayLike<number>, bound: number): number {
   return low
 }
 
+const slotsOf = lastParsed((root: QueryNode) => new Map(wordsOf(root).map((word, slot) => [word, slot])))
+
+const noPostings = { places: [], positions: [] }
+
 /** A posting list per term, seen through a window of places. */
 export class HitIndex implements Document {
   readonly #root: QueryNode
-  readonly #postings = new Map<WordNode, { readonly places: number[]; readonly positions: number[] }>()
+  readonly #slots: ReadonlyMap<WordNode, number>
+  /** By slot. A term without hits has none. */
+  readonly #postings: { readonly places: number[]; readonly positions: number[] }[]
   #first = 0
   #last = 0
 
   /** @param hits ordered by place */
   constructor(root: QueryNode, hits: readonly Hit[]) {
     this.#root = root
-    for (const term of termsOf(root)) this.#postings.set(term, { places: [], positions: [] })
+    this.#slots = slotsOf(root)
+    this.#postings = new Array(termsOf(root).length)
     for (const { term, place, position } of hits) {
-      const list = this.#postings.get(term)!
-      list.places.push(place)
-      list.positions.push(position)
+      const slot = this.#slots.get(term)!
+      const list = this.#postings[slot]
+      if (list === undefined) this.#postings[slot] = { places: [place], positions: [position] }
+      else {
+        list.places.push(place)
+        list.positions.push(position)
+      }
     }
   }
 
@@ -60,13 +71,13 @@ export class HitIndex implements Document {
   }
 
   has(term: WordNode): boolean {
-    const { places } = this.#postings.get(term)!
+    const { places } = this.#postings[this.#slots.get(term)!] ?? noPostings
     const at = countBelow(places, this.#first)
     return at < places.length && places[at] <= this.#last
   }
 
   positions(term: WordNode): readonly number[] {
-    const { places, positions } = this.#postings.get(term)!
+    const { places, positions } = this.#postings[this.#slots.get(term)!] ?? noPostings
     const within = positions.slice(countBelow(places, this.#first), countBelow(places, this.#last + 1))
     charge(1 + within.length)
     return within

@@ -10,7 +10,7 @@
  */
 import { charge } from '../../base/index.ts'
 import type { JoinNode, QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
-import { type Lexeme, type Places, positionOf, Term, type TsVector, weightOf } from '../types/string/tsvector.ts'
+import { type Places, positionOf, Term, type TsVector, weightOf } from '../types/string/tsvector.ts'
 
 /** Where words stand: a tsvector, or a part of one. */
 export interface Document {
@@ -25,11 +25,10 @@ export const hasWeight = (place: number, { weights }: WordNode): boolean =>
 
 const terms = new WeakMap<WordNode, Term>()
 
-/** Returns the lexemes that a query's word matches. A prefix may match several. */
-export function lexemesOf(vector: TsVector, word: WordNode): readonly Lexeme[] {
+export function termOf(word: WordNode): Term {
   let term = terms.get(word)
   if (term === undefined) terms.set(word, (term = new Term(word.text, word.prefix)))
-  return vector.lexemes(term)
+  return term
 }
 
 class VectorDocument implements Document {
@@ -40,14 +39,14 @@ class VectorDocument implements Document {
   }
 
   has(word: WordNode): boolean {
-    for (const { places } of lexemesOf(this.#vector, word))
+    for (const { places } of this.#vector.lexemes(termOf(word)))
       if (word.weights === 0 || places === undefined || places.some((p) => hasWeight(p, word))) return true
     return false
   }
 
   positions(word: WordNode): readonly number[] | undefined {
     const found: Places[] = []
-    for (const { places } of lexemesOf(this.#vector, word)) {
+    for (const { places } of this.#vector.lexemes(termOf(word))) {
       if (places === undefined) return undefined
       found.push(word.weights === 0 ? places : places.filter((p) => hasWeight(p, word)))
     }

@@ -15,10 +15,10 @@ import { charge, DbError, reserve } from '../../base/index.ts'
 import { lastParsed } from '../regexp/parse-cache.ts'
 import type { SqlArray } from '../types/container/array.ts'
 import { compareText } from '../types/string/code-points.ts'
-import type { QueryNode, TsQuery, WordNode } from '../types/string/tsquery.ts'
-import { maxPosition, type Places, positionOf, type TsVector, weightOf } from '../types/string/tsvector.ts'
-import { HitIndex, termsOf } from './hits.ts'
-import { hasWeight, lexemesOf } from './match.ts'
+import type { QueryNode, TsQuery } from '../types/string/tsquery.ts'
+import { maxPosition, type Places, positionOf, type Term, type TsVector, weightOf } from '../types/string/tsvector.ts'
+import { type Hit, HitIndex, termsOf } from './hits.ts'
+import { hasWeight, termOf } from './match.ts'
 
 const float4 = Math.fround
 
@@ -58,7 +58,6 @@ const normalizers: readonly ((scoring: Scoring) => number)[] = [
 ]
 
 function normalized(score: number, bits: number, scoring: Scoring, round: (value: number) => number): number {
-  if (bits === 0) return float4(score)
   const divided = normalizers.reduce((s, divisor, bit) => (bits & (1 << bit) ? round(s / divisor(scoring)) : s), score)
   // Bit 32 maps the rank into [0, 1).
   return float4(bits & 32 ? divided / round(divided + 1) : divided)
@@ -87,10 +86,11 @@ function discountedWeight(weights: Weights, occurrences: Occurrences): number {
   return float4(float4(total + heaviest) - heaviestDiscounted)
 }
 
-function frequency(weights: Weights, terms: readonly (readonly Occurrences[])[]): number {
+function frequency(weights: Weights, vector: TsVector, terms: readonly Term[]): number {
   let total = 0
-  for (const lexemes of terms)
-    for (const lexeme of lexemes) total = float4(total + discountedWeight(weights, lexeme) / discountSum)
+  for (const term of terms)
+    for (const { places } of vector.lexemes(term))
+      total = float4(total + discountedWeight(weights, places) / discountSum)
   return float4(total / terms.length)
 }
 
@@ -122,98 +122,103 @@ function withPairs(
 }
 
 /** Pairs each lexeme of a term with the last lexeme of every term before it. */
-function proximity(weights: Weights, terms: readonly (readonly Occurrences[])[]): number {
-  const present = terms.filter((lexemes) => lexemes.length > 0)
+function proximity(weights: Weights, vector: TsVector, terms: readonly Term[]): number {
+  const earlier: Occurrences[] = []
   let score: number | undefined
-  for (let term = 1; term < present.length; term++)
-    for (const lexeme of present[term])
-      for (let earlier = 0; earlier < term; earlier++)
-        score = withPairs(score, weights, lexeme, present[earlier].at(-1))
+  for (const term of terms) {
+    const lexemes = vector.lexemes(term)
+    for (const { places } of lexemes) for (const other of earlier) score = withPairs(score, weights, places, other)
+    if (lexemes.length > 0) earlier.push(lexemes[lexemes.length - 1].places)
+  }
   return score ?? float4(1e-20)
 }
 
 /** A query is usually the same in every row. */
-const distinctTerms = lastParsed((root: QueryNode): WordNode[] =>
-  [...Map.groupBy(termsOf(root), ({ text }) => text)].sort(([a], [b]) => compareText(a, b)).map(([, [term]]) => term),
+const distinctTerms = lastParsed((root: QueryNode): Term[] =>
+  [...Map.groupBy(termsOf(root), ({ text }) => text)]
+    .sort(([a], [b]) => compareText(a, b))
+    .map(([, [word]]) => termOf(word)),
 )
 
 /** ts_rank. It ignores negation and the query's weight labels, and counts a repeated term once. */
 export function rank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
   if (root === undefined || vector.length === 0) return 0
-  const terms = distinctTerms(root).map((term) => lexemesOf(vector, term).map(({ places }) => places))
+  const terms = distinctTerms(root)
   const needsSeveral = terms.length > 1 && (root.kind === 'and' || root.kind === 'phrase')
-  const score = needsSeveral ? proximity(weights, terms) : frequency(weights, terms)
-  return normalized(score, normalization, { vector, base: 2, spacing: 1 }, float4)
+  const score = (needsSeveral ? proximity : frequency)(weights, vector, terms)
+  return normalization === 0 ? score : normalized(score, normalization, { vector, base: 2, spacing: 1 }, float4)
 }
 
-/** A word of the document that at least one term matches. */
-interface Word {
-  readonly position: number
+/** An occurrence of a term. Its key orders by position, then label, then lexeme. */
+interface Word extends Hit {
   readonly label: number
+  readonly key: number
+  place: number
 }
+
+/** Estimate: up to so many words, an insertion sort costs less than a call of `sort`. */
+const maxInsertedWords = 32
 
 /** Returns the matching words in document order, and an index whose places count those words. */
 function matchingWords(vector: TsVector, root: QueryNode): { readonly words: Word[]; readonly index: HitIndex } {
-  // The key orders by position, then label, then lexeme.
-  const found: (Word & { readonly key: number; readonly term: WordNode })[] = []
+  const hits: Word[] = []
   for (const term of termsOf(root))
-    for (const { id, places } of lexemesOf(vector, term))
-      for (const place of places ?? []) {
+    for (const { id, places } of vector.lexemes(termOf(term))) {
+      if (places === undefined) continue
+      reserve(200 * places.length)
+      for (const place of places) {
+        if (!hasWeight(place, term)) continue
         const position = positionOf(place)
         const label = weightOf(place)
-        reserve(200)
-        if (hasWeight(place, term)) found.push({ term, position, label, key: (position * 4 + label) * 2 ** 32 + id })
+        const hit = { term, position, label, key: (position * 4 + label) * 2 ** 32 + id, place: 0 }
+        let at = hits.length
+        if (at < maxInsertedWords) for (; at > 0 && hits[at - 1].key > hit.key; at--) hits[at] = hits[at - 1]
+        hits[at] = hit
       }
-  found.sort((a, b) => a.key - b.key)
+    }
+  if (hits.length > maxInsertedWords) hits.sort((a, b) => a.key - b.key)
   const words: Word[] = []
-  const hits = found.map((hit, i) => {
-    if (hit.key !== found[i - 1]?.key) words.push(hit)
-    return { term: hit.term, position: hit.position, place: words.length - 1 }
-  })
+  for (let i = 0; i < hits.length; i++) {
+    if (i === 0 || hits[i].key !== hits[i - 1].key) words.push(hits[i])
+    hits[i].place = words.length - 1
+  }
   return { words, index: new HitIndex(root, hits) }
 }
 
-/** The paper's covers: extents that satisfy the query and contain no shorter extent that does. They may overlap. */
-function coversOf(words: readonly Word[], index: HitIndex): (readonly Word[])[] {
-  const covers: (readonly Word[])[] = []
+/** The harmonic mean of a cover's weights, divided by one more than the number of other words within it. */
+function density(weights: Weights, words: readonly Word[], first: number, last: number): number {
+  const length = last - first + 1
+  let inverses = 0
+  for (let i = first; i <= last; i++) inverses += 1 / weights[words[i].label]
+  const others = words[last].position - words[first].position + 1 - length
+  // Words may share a position. Half as many other words as steps between the hits are assumed then.
+  return length / inverses / (1 + (others >= 0 ? others : (length - 1) >> 1))
+}
+
+/**
+ * ts_rank_cd. It sums over the paper's covers: extents that satisfy the query and contain no shorter extent that does. They may
+ * overlap. Stripped lexemes do not count.
+ */
+export function coverRank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
+  if (root === undefined || vector.length === 0) return 0
+  const { words, index } = matchingWords(vector, root)
+  let score = 0
+  let covers = 0
+  let lastCentre = 0
+  let inverseGaps = 0
   for (let start = 0, end = 0; end < words.length; end++) {
     if (!index.satisfies(start, end)) continue
     let first = end
-    while (!index.satisfies(first, end)) first--
-    reserve(8 * (end - first))
-    covers.push(words.slice(first, end + 1))
+    while (first > start && !index.satisfies(first, end)) first--
+    score += density(weights, words, first, end)
+    const centre = (words[first].position + words[end].position) / 2
+    if (covers++ > 0 && centre > lastCentre) inverseGaps += 1 / (centre - lastCentre)
+    lastCentre = centre
     // With negation, a cover that begins later may end earlier, so the end starts over too.
     start = first + 1
     end = first
   }
-  return covers
-}
-
-/** The harmonic mean of the cover's weights, divided by one more than the number of other words within it. */
-function density(weights: Weights, cover: readonly Word[]): number {
-  const meanWeight = cover.length / cover.reduce((sum, { label }) => sum + 1 / weights[label], 0)
-  const others = cover.at(-1)!.position - cover[0].position + 1 - cover.length
-  // Words may share a position. Half as many other words as steps between the hits are assumed then.
-  return meanWeight / (1 + (others >= 0 ? others : (cover.length - 1) >> 1))
-}
-
-function spacingOf(covers: readonly (readonly Word[])[]): number {
-  const centres = covers.map((cover) => (cover[0].position + cover.at(-1)!.position) / 2)
-  const gaps = centres.slice(1).map((centre, i) => centre - centres[i])
-  const inverses = gaps.reduce((sum, gap) => (gap > 0 ? sum + 1 / gap : sum), 0)
-  return inverses > 0 ? covers.length / inverses : 1
-}
-
-/** ts_rank_cd. Stripped lexemes do not count. */
-export function coverRank(weights: Weights, vector: TsVector, { root }: TsQuery, normalization: number): number {
-  if (root === undefined || vector.length === 0) return 0
-  const { words, index } = matchingWords(vector, root)
-  const covers = coversOf(words, index)
-  const score = covers.reduce((sum, cover) => sum + density(weights, cover), 0)
-  return normalized(
-    score,
-    normalization,
-    { vector, base: Math.E, spacing: normalization & 4 ? spacingOf(covers) : 1 },
-    (exact) => exact,
-  )
+  if (normalization === 0) return float4(score)
+  const spacing = inverseGaps > 0 ? covers / inverseGaps : 1
+  return normalized(score, normalization, { vector, base: Math.E, spacing }, (exact) => exact)
 }

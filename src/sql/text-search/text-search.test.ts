@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { Effort, withEffort } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { type TokenQuery, textSearch } from '../indexes/inverted/token-query.ts'
 import { builtinType } from '../types/registry.ts'
@@ -64,18 +65,32 @@ test('vectors and queries survive their texts, their bytes and their keys', () =
   fc.assert(fc.property(queries, (q) => survives(queryType, q)))
 })
 
-test('a stored vector finds the lexemes of a decoded one, also where positions look like letters', () => {
-  const word = fc.string({ unit: fc.constantFrom(...'abé'), minLength: 1, maxLength: 3 })
-  const places = fc.array(fc.constantFrom(1, 0x61, 0x6100, 0x6162, 0xc3a9), { maxLength: 3 })
+function stored(vector: TsVector): TsVector {
+  const out = new ByteWriter()
+  vectorType.encode(vector, out)
+  return vectorType.decode(out.copy(), 0, out.length)
+}
+
+test('a stored vector finds the lexemes of a decoded one, also where positions look like letters or ends of words', () => {
+  const word = fc.string({ unit: fc.constantFrom(...'\x01abé'), minLength: 1, maxLength: 4 })
+  const places = fc.array(fc.constantFrom(1, 2, 0x61, 0x100, 0x200, 0x4001, 0x6100, 0x6162, 0xc3a9), { maxLength: 4 })
+  const entries = fc.array(fc.tuple(word, places), { maxLength: 100, size: 'max' })
   fc.assert(
-    fc.property(fc.array(fc.tuple(word, places)), word, fc.boolean(), (entries, text, isPrefix) => {
+    fc.property(entries, word, fc.boolean(), (entries, text, isPrefix) => {
       const vector = vectorOf(new Map(entries))
-      const out = new ByteWriter()
-      vectorType.encode(vector, out)
       const found = (one: TsVector): unknown[] => one.lexemes(new Term(text, isPrefix)).map((lexeme) => lexeme.places)
-      assert.deepEqual(found(vectorType.decode(out.copy(), 0, out.length)), found(vector))
+      assert.deepEqual(found(stored(vector)), found(vector))
     }),
+    { numRuns: 2000 },
   )
+})
+
+test('a lookup in a stored vector skips most words', () => {
+  const vector = stored(vectorOf(new Map(Array.from({ length: 10_000 }, (_, i) => [`w${i}`, [1 + i]]))))
+  withEffort(() => {
+    assert.deepEqual(vector.lexemes(new Term('w9998', false))[0].places, [9999])
+    assert.ok(Effort.current().steps < 10)
+  })
 })
 
 test('bytes that are none are refused', () => {

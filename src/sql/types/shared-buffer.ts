@@ -7,14 +7,12 @@ const valuesPerBuffer = 8
 
 /** The buffer of the last allocation. */
 export let shared = Buffer.allocUnsafeSlow(sharedBytes)
-export let sharedView = new DataView(shared.buffer)
 let used = 0
 
-/** Returns the position in `shared` of so many bytes, which is a multiple of 4. A read of 4 bytes may overrun them. */
+/** Returns the position in `shared` of so many bytes, which is a multiple of 4. */
 export function allocateShared(length: number): number {
-  if (used + length + 4 > shared.length || shared.length > Math.max(sharedBytes, 2 * valuesPerBuffer * length)) {
-    shared = Buffer.allocUnsafeSlow(length > sharedBytes ? length + 4 : Math.max(sharedBytes, valuesPerBuffer * length))
-    sharedView = new DataView(shared.buffer)
+  if (used + length > shared.length || shared.length > Math.max(sharedBytes, 2 * valuesPerBuffer * length)) {
+    shared = Buffer.allocUnsafeSlow(length > sharedBytes ? length : Math.max(sharedBytes, valuesPerBuffer * length))
     used = 0
   }
   const at = used

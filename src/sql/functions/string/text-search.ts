@@ -307,7 +307,7 @@ export const textSearchMakers: Record<string, FunctionMaker> = {
 export const slowCode: ReadonlyMap<string, number> = new Map(
   Object.keys(textSearchCode)
     .filter((name) => /^(ts_(headline|match|rank)|(jsonb?_(string_)?)?to_tsvector)/.test(name))
-    .map((name) => [name, /vector|headline|_t[qt]$/.test(name) ? 1 : 64]),
+    .map((name) => [name, /vector|headline|_t[qt]$/.test(name) ? 1 : 256]),
 )
 
 /** The only parser there is. */

@@ -116,6 +116,7 @@ export class ChunkReader {
   #chunk: Uint8Array = this.bytes
   #at = 0
   #chunkEnd = 0
+  #shared = 0
 
   /** Returns the length of the suffix in a chunk's key. */
   static keySuffixLength(bytes: Uint8Array, valueStart: number): number {
@@ -131,6 +132,17 @@ export class ChunkReader {
     this.#chunk = chunk
     this.#at = start + 2
     this.#chunkEnd = end
+  }
+
+  /** Moves on to the first suffix at or after the target. Returns false at the end of the chunk. */
+  seek(target: Uint8Array, length: number): boolean {
+    // The bytes that a suffix shares with the one before it are not compared again.
+    for (let same = 0; ; same = Math.min(same, this.#shared)) {
+      const { bytes, end } = this
+      while (same < length && same < end && bytes[same] === target[same]) same++
+      if (same === length || (same < end && bytes[same] > target[same])) return true
+      if (!this.next()) return false
+    }
   }
 
   /** Returns false at the end of the chunk. */
@@ -154,6 +166,7 @@ export class ChunkReader {
     const { bytes } = this
     for (let i = shared; i < end; i++) bytes[i] = chunk[at++]
     this.#at = at
+    this.#shared = shared
     this.end = end
     return true
   }

@@ -3,7 +3,7 @@ import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { EngineCursor, Span } from '../../../storage/index.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { ChunkReader } from './list-format.ts'
-import { compare, keyOf, maySeek, Postings, type Suffix } from './postings.ts'
+import { compare, type KeptSuffix, keyOf, maySeek, Postings } from './postings.ts'
 
 export class ListPostings extends Postings {
   reads = 0
@@ -27,7 +27,7 @@ export class ListPostings extends Postings {
     this.#limit = firstBatch
   }
 
-  advance(x: Execution, target: Suffix): Step {
+  advance(x: Execution, target: KeptSuffix): Step {
     const chunk = this.#chunk
     for (; !this.#ended; this.#at++, this.#isOpen = false) {
       if (this.#at >= this.#count) {
@@ -35,14 +35,13 @@ export class ListPostings extends Postings {
         if (step !== ROW) return step
       }
       if (!this.#isOpen && !this.#open(target)) continue
-      do if (compare(target, chunk.bytes, 0, chunk.end) <= 0) return this.select(chunk)
-      while (chunk.next())
+      if (chunk.seek(target.bytes, target.end)) return this.select(chunk)
     }
     return END
   }
 
   /** Returns false if the chunk ends before the target, or belongs to a longer token with a zero byte in it. */
-  #open(target: Suffix): boolean {
+  #open(target: KeptSuffix): boolean {
     const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = this.#cursor!.batch
     const at = this.#at
     const { bytes } = slabs[slab[at]]
@@ -54,7 +53,7 @@ export class ListPostings extends Postings {
     return (this.#isOpen = this.#chunk.next())
   }
 
-  #read(x: Execution, target: Suffix): Step {
+  #read(x: Execution, target: KeptSuffix): Step {
     if (!this.#isReading) {
       if (x.tick() || (this.#count > 1 && x.spent)) return YIELD
       this.#cursor ??= x.tx.cursor(this.#span)
@@ -77,7 +76,7 @@ export class ListPostings extends Postings {
     return step
   }
 
-  #endsBefore(target: Suffix): boolean {
+  #endsBefore(target: KeptSuffix): boolean {
     if (this.#count === 0) return true
     const { slabs, slab, keyStart, keyEnd } = this.#cursor!.batch
     const last = this.#count - 1

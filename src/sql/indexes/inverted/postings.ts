@@ -18,17 +18,21 @@ export interface Suffix {
   end: number
 }
 
-export function compare(a: Suffix, bytes: Uint8Array, start: number, end: number): number {
-  const length = Math.min(a.end - a.start, end - start)
+export function compare(target: KeptSuffix, bytes: Uint8Array, start: number, end: number): number {
+  return compareRanges(target.bytes, 0, target.end, bytes, start, end)
+}
+
+function compareRanges(a: Uint8Array, from: number, to: number, b: Uint8Array, start: number, end: number): number {
+  const length = Math.min(to - from, end - start)
   for (let i = 0; i < length; i++) {
-    const difference = a.bytes[a.start + i] - bytes[start + i]
+    const difference = a[from + i] - b[start + i]
     if (difference !== 0) return difference
   }
-  return a.end - a.start - (end - start)
+  return to - from - (end - start)
 }
 
 /** A list's first batch has been requested from another node already. */
-export function maySeek(x: Execution, reads: number, target: Suffix): boolean {
+export function maySeek(x: Execution, reads: number, target: KeptSuffix): boolean {
   return target.end > target.start && (reads > 0 || !x.tx.isRemote('read'))
 }
 
@@ -40,18 +44,19 @@ export function keyOf(prefix: Uint8Array, { bytes, start, end }: Suffix): Uint8A
 }
 
 function order(a: Suffix, b: Suffix): number {
-  return compare(a, b.bytes, b.start, b.end)
+  return compareRanges(a.bytes, a.start, a.end, b.bytes, b.start, b.end)
 }
 
 /** A suffix with its own bytes, which outlives the batch that it came from. */
 export class KeptSuffix implements Suffix {
   bytes: Uint8Array = new Uint8Array(32)
-  start = 0
+  readonly start = 0
   end = 0
 
   set({ bytes, start, end }: Suffix): void {
     if (end - start >= this.bytes.length) this.bytes = new Uint8Array(2 * (end - start))
-    for (let i = start; i < end; i++) this.bytes[i - start] = bytes[i]
+    const own = this.bytes
+    for (let i = start; i < end; i++) own[i - start] = bytes[i]
     this.end = end - start
   }
 
@@ -71,7 +76,7 @@ export abstract class Postings implements Suffix {
   abstract readonly reads: number
 
   /** Moves to the first key at or after the target. Targets never decrease. After WAIT or YIELD, call it again with the same. */
-  abstract advance(x: Execution, target: Suffix): Step
+  abstract advance(x: Execution, target: KeptSuffix): Step
   abstract close(x: Execution): void
 
   protected select({ bytes, start, end }: Suffix): Step {
@@ -104,7 +109,7 @@ export class TokenPostings extends Postings {
     this.#limit = firstBatch
   }
 
-  advance(x: Execution, target: Suffix): Step {
+  advance(x: Execution, target: KeptSuffix): Step {
     for (; !this.#ended; this.#at++) {
       if (this.#at >= this.#count) {
         const step = this.#read(x, target)
@@ -125,7 +130,7 @@ export class TokenPostings extends Postings {
     return END
   }
 
-  #read(x: Execution, target: Suffix): Step {
+  #read(x: Execution, target: KeptSuffix): Step {
     if (!this.#isReading) {
       if (x.tick()) return YIELD
       this.#cursor ??= x.tx.cursor(this.#span)
@@ -153,7 +158,7 @@ export class TokenPostings extends Postings {
   }
 
   /** Whether reading on is as good as seeking: the batch was used up to its end, or none of it was the token's own. */
-  #endsJustBefore(target: Suffix): boolean {
+  #endsJustBefore(target: KeptSuffix): boolean {
     if (this.#count === 0) return false
     const { slabs, slab, keyStart, keyEnd } = this.#cursor!.batch
     const last = this.#count - 1
@@ -214,7 +219,7 @@ export class PrefixPostings extends Postings {
     return ROW
   }
 
-  advance(x: Execution, target: Suffix): Step {
+  advance(x: Execution, target: KeptSuffix): Step {
     while (this.#sorted === undefined) {
       const step = this.load(x)
       if (step !== ROW) return step
@@ -271,14 +276,20 @@ abstract class Combination extends Postings {
 }
 
 export class Union extends Combination {
-  advance(x: Execution, target: Suffix): Step {
+  /** The lists after these have ended. */
+  #open = this.lists.length
+
+  advance(x: Execution, target: KeptSuffix): Step {
     const { lists } = this
     let least: Postings | undefined
-    for (let i = 0; i < lists.length; i++) {
-      const step = lists[i].advance(x, target)
-      if (step === END) continue
-      if (step !== ROW) return step
-      if (least === undefined || order(lists[i], least) < 0) least = lists[i]
+    for (let i = 0; i < this.#open; i++) {
+      const list = lists[i]
+      const step = list.advance(x, target)
+      if (step === END) {
+        lists[i--] = lists[--this.#open]
+        lists[this.#open] = list
+      } else if (step !== ROW) return step
+      else if (least === undefined || order(list, least) < 0) least = list
     }
     return least === undefined ? END : this.select(least)
   }
@@ -288,7 +299,8 @@ export class Union extends Combination {
 const spareRequests = 4
 
 export class Intersection extends Combination {
-  readonly #excluded: readonly Postings[]
+  /** Those that have not ended. */
+  #excluded: readonly Postings[]
   readonly #onDrop: (() => void) | undefined
   readonly #candidate = new KeptSuffix()
   /** In a search that is rechecked anyway: the candidates that each list has rejected, until the lists are judged. */
@@ -306,25 +318,34 @@ export class Intersection extends Combination {
     this.#onDrop = onDrop
   }
 
-  advance(x: Execution, target: Suffix): Step {
+  advance(x: Execution, target: KeptSuffix): Step {
     const { lists } = this
+    if (lists.length === 1 && this.#excluded.length === 0) {
+      const step = lists[0].advance(x, target)
+      return step === ROW ? this.select(lists[0]) : step
+    }
     const candidate = this.#candidate
-    if (order(target, candidate) > 0) candidate.set(target)
+    if (compare(target, candidate.bytes, 0, candidate.end) > 0) candidate.set(target)
     search: for (;;) {
       if (this.#onDrop !== undefined && x.tx.isRemote('read')) this.#dropLongest(x)
       else if (this.#rejections !== undefined && ++this.#rounds > knobs.postingTrialRounds)
         this.#dropUnselective(x, this.#rejections)
       for (let i = 0; i < lists.length; i++) {
-        const step = lists[i].advance(x, candidate)
+        const list = lists[i]
+        const step = list.advance(x, candidate)
         if (step !== ROW) return step
-        if (order(lists[i], candidate) === 0) continue
-        candidate.set(lists[i])
+        if (compare(candidate, list.bytes, list.start, list.end) === 0) continue
+        candidate.set(list)
         if (this.#rejections !== undefined) this.#rejections[i]++
         if (i > 0) continue search
       }
       for (const list of this.#excluded) {
         const step = list.advance(x, candidate)
         if (step === WAIT || step === YIELD) return step
+        if (step === END) {
+          list.close(x)
+          this.#excluded = this.#excluded.filter((other) => other !== list)
+        }
         if (step === END || order(list, candidate) > 0) continue
         candidate.setAfter(list)
         continue search
@@ -375,7 +396,7 @@ export class PrefixIntersection extends Combination {
     this.#pending = prefixes
   }
 
-  advance(x: Execution, target: Suffix): Step {
+  advance(x: Execution, target: KeptSuffix): Step {
     while (this.#pending.length > 0) {
       const next = this.#pending.reduce((a, b) => (b.loaded < a.loaded ? b : a))
       const known = this.#known

@@ -8,6 +8,8 @@
  *
  *   sent and stored   count u32 │ word, 00, number of places u16, place u16 … │ …
  *
+ * Lookups search the stored form in place, and rely on its limit of 255 places.
+ *
  * Not here: making them of texts (text-search/vector.ts).
  */
 
@@ -16,7 +18,7 @@ import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, readI32, zeroAt } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
 import { keyString } from '../scratch.ts'
-import { copyToShared, shared, sharedView } from '../shared-buffer.ts'
+import { copyToShared, shared } from '../shared-buffer.ts'
 import type { TypeContext } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 import { decodeText } from './client-text.ts'
@@ -40,19 +42,15 @@ export class Term {
   readonly text: string
   readonly isPrefix: boolean
   readonly bytes: Uint8Array
-  /** The first four of them, padded with zeros. */
-  readonly head: number
 
   constructor(text: string, isPrefix: boolean) {
     this.text = text
     this.isPrefix = isPrefix
     this.bytes = Buffer.from(text)
-    this.head = Buffer.concat([this.bytes], 4).readUInt32BE()
   }
 }
 
 interface Stored {
-  readonly view: DataView
   readonly bytes: Uint8Array
   readonly start: number
   readonly end: number
@@ -118,33 +116,57 @@ export class TsVector {
   }
 }
 
-/** Walks the words up to the term. UTF-8 sorts as the words do, and the zero that ends one sorts before any letter. */
-function storedLexemes({ bytes, view, start, end }: Stored, { bytes: term, head, isPrefix }: Term): readonly Lexeme[] {
-  charge((end - start) >> 5)
-  let found: Lexeme[] | undefined
-  for (let at = start + 4; at < end; ) {
-    const id = at - start
-    let same = -1
-    if (view.getUint32(at) >= head) {
-      for (same = 0; same < term.length && bytes[at + same] === term[same]; ) same++
-      at += same
-      if (same < term.length ? bytes[at] > term[same] : !isPrefix && bytes[at] !== 0) break
-    }
-    // Four bytes at a time: the highest bit of each zero byte is set.
-    for (let zeros = 0; zeros === 0 && at < end; at += Math.clz32(zeros) >> 3) {
-      const word = view.getInt32(at)
-      zeros = ~(((word & 0x7f7f7f7f) + 0x7f7f7f7f) | word | 0x7f7f7f7f)
-    }
-    const count = (bytes[at + 1] << 8) | bytes[at + 2]
-    at += 3
-    if (same === term.length) {
-      const places: number[] = []
-      for (let i = at; i < at + 2 * count; i += 2) places.push((bytes[i] << 8) | bytes[i + 1])
-      found ??= []
-      found.push({ id, places: count === 0 ? undefined : places })
-    }
-    at += 2 * count
+/**
+ * Returns the first end of a word at or after `from`, or at least `to` if there is none before it. Only there do two zeros follow
+ * another byte: a word has fewer than 256 places, and their positions ascend from 1.
+ */
+function wordEnd(bytes: Uint8Array, from: number, to: number): number {
+  let at = from
+  while (at < to && (bytes[at] !== 0 || bytes[at + 1] !== 0 || bytes[at - 1] === 0)) at++
+  return at
+}
+
+/** Returns the start of the word after the one that ends there. */
+const nextWord = (bytes: Uint8Array, end: number): number => end + 3 + 2 * bytes[end + 2]
+
+/** Returns how many bytes of the word at `at` are the term's. */
+function sharedBytes(bytes: Uint8Array, at: number, term: Uint8Array): number {
+  let same = 0
+  while (same < term.length && bytes[at + same] === term[same]) same++
+  return same
+}
+
+/** A binary search over the bytes. UTF-8 sorts as the words do, and the zero that ends one sorts before any letter. */
+function storedLexemes({ bytes, start, end }: Stored, { bytes: term, isPrefix }: Term): readonly Lexeme[] {
+  // Invariant: a word starts at `low`, and those before it are below the term.
+  let low = start + 4
+  for (let high = end; high - low > 24; ) {
+    const middle = (low + high) >> 1
+    const zero = wordEnd(bytes, middle, high)
+    const at = zero < high ? nextWord(bytes, zero) : end
+    const same = at < end ? sharedBytes(bytes, at, term) : term.length
+    if (same < term.length && bytes[at + same] < term[same]) low = at
+    else high = middle
   }
+  let found: Lexeme[] | undefined
+  let id = low
+  while (id < end) {
+    const same = sharedBytes(bytes, id, term)
+    let zero = id + same
+    if (same < term.length ? bytes[zero] > term[same] : !isPrefix && bytes[zero] !== 0) break
+    while (zero < end && bytes[zero] !== 0) zero++
+    const next = nextWord(bytes, zero)
+    if (same === term.length) {
+      const places = new Array<number>(bytes[zero + 2])
+      for (let i = 0, at = zero + 3; at < next; at += 2) places[i++] = (bytes[at] << 8) | bytes[at + 1]
+      const lexeme = { id: id - start, places: places.length === 0 ? undefined : places }
+      if (!isPrefix) return [lexeme]
+      found ??= []
+      found.push(lexeme)
+    }
+    id = next
+  }
+  charge(1 + ((id - low) >> 3))
   return found ?? noLexemes
 }
 
@@ -346,7 +368,7 @@ export class TsVectorType extends BaseType {
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): TsVector {
     if (client !== undefined) return decodeVector(bytes, start, end, client)
     const at = copyToShared(bytes, start, end)
-    return new TsVector(undefined, undefined, { bytes: shared, view: sharedView, start: at, end: at + end - start })
+    return new TsVector(undefined, undefined, { bytes: shared, start: at, end: at + end - start })
   }
 
   /** The order of `encodeKey`. */

@@ -42,6 +42,8 @@ export interface Found {
   timestamp: Timestamp
   /** While it is set, a row of a column block may come by position, as in `EngineCursor.next`. */
   acceptsColumns?: boolean
+  /** Of a row that has come by position: the start of its key in the slab. */
+  keyStart?: number
   /** After WAIT: resolves when the read can be repeated. */
   ready(): Promise<void>
 }

@@ -103,6 +103,8 @@ export const executorKnobs = {
   intersectionKeysPerTurn: threshold(64, 1),
   /** Bounds memory. If every input has more keys, the first one is used alone. */
   maxIntersectionKeys: threshold(1 << 18, 4, 128),
+  /** Bounds memory: blocks that are read from disk for one batch of fetched rows. */
+  maxFetchedBlocks: threshold(32, 1),
   /** Cache misses before an index scan fetches its rows in key order. */
   minSortedFetchMisses: threshold(16, 0),
   /** The first window of such a scan. */

@@ -24,6 +24,7 @@ export class LsmFound implements Found {
   valueEnd = 0
   timestamp: Timestamp = 0
   acceptsColumns = false
+  keyStart = 0
   /** What the read waits for. */
   wantedFile: TableFile | undefined
   wantedBlock = 0
@@ -186,6 +187,7 @@ export class LsmReader {
     const { columns } = run
     if (columns !== undefined && found.acceptsColumns && !columns.exceptions?.[i]) {
       found.slab = run
+      found.keyStart = run.start[i]
       found.valueStart = i
       return ROW
     }

@@ -295,6 +295,7 @@ export class Limit extends OneInput {
       const count = Math.min(this.#left, batch.count - from)
       this.#skip -= from
       this.#left -= count
+      if (this.#skip > 0) this.#skip -= this.input.skip(this.#skip)
       if (count === 0) continue
       this.batch = batch.slice(from, from + count)
       return ROW

@@ -18,6 +18,8 @@ export function isIncomplete({ bytes, columns }: Slab, start: number): boolean {
 
 export class AssemblingCursor implements EngineCursor {
   readonly batch = new MergedBatch()
+  /** By entry of the batch: its position in the source's batch. */
+  sources: readonly number[] = []
   readonly #source: Omit<EngineCursor, 'seek'>
   readonly #reader: LargeValueReader
   readonly #waiter: Waiter
@@ -84,6 +86,7 @@ export class AssemblingCursor implements EngineCursor {
     }
     this.#batchBytes = Math.min(knobs.maxAssembledBatchBytes, Math.max(32 * 1024, 4 * this.#batchBytes))
     this.batch.reset()
+    this.sources = chosen
     for (const i of chosen) {
       const from = slabs[slab[i]]
       if (!isIncomplete(from, valueStart[i])) {

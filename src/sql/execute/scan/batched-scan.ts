@@ -37,8 +37,10 @@ export abstract class BatchedScan extends TableScan {
   #untested: Batch | undefined
   #singles = 0
   #tries = 0
-  /** By register: its attribute number, or 0 for a pseudo column. */
-  #columns: ReadonlyMap<number, number> | undefined
+  /** By register: its attribute number, or 0 for a pseudo column or an outer one. */
+  #columns: Map<number, number> | undefined
+  #outer: Batch | undefined
+  #outerRegisters: readonly number[] = []
   /** The filter's columns and the others. Null if rows are decoded in one go. */
   #halves: readonly [tested: RowDecoder, rest: RowDecoder] | null | undefined
   /** The entry that has only the filter's columns in the registers, or -1. */
@@ -65,8 +67,8 @@ export abstract class BatchedScan extends TableScan {
   }
 
   /** To be called by `open`. */
-  protected startBatches(x: Execution): void {
-    this.onOpen?.(x)
+  protected startBatches(x: Execution, isRecorded = true): void {
+    if (isRecorded) this.onOpen?.(x)
     this.endBatches()
     this.at = this.count = this.#rest = 0
     this.selects = false
@@ -78,7 +80,24 @@ export abstract class BatchedScan extends TableScan {
   protected endBatches(): void {
     this.#arena?.release()
     this.#rows?.start()
-    this.batch = this.#positions = this.#untested = undefined
+    this.batch = this.#positions = this.#untested = this.#outer = undefined
+  }
+
+  /** Whether `fill` brings rows, and not the entries of an index. */
+  protected get fillsRows(): boolean {
+    return true
+  }
+
+  /** Makes these registers columns of the scan's batches, with the values of the row that `outerRowOf` names. */
+  protected setOuter(rows: Batch, registers: readonly number[]): void {
+    this.#outer = rows
+    for (const register of registers) this.#columnsByRegister().set(register, 0)
+    this.#outerRegisters = registers
+  }
+
+  /** Returns the outer row that an entry matches. */
+  outerRowOf(_entry: number): number {
+    return 0
   }
 
   override get hasBatches(): boolean {
@@ -129,18 +148,23 @@ export abstract class BatchedScan extends TableScan {
     return row.slice(0, passes ? 1 : 0)
   }
 
-  #storedRows(x: Execution): StoredRows {
+  #columnsByRegister(): Map<number, number> {
     const { access, registers } = this.options
-    this.#columns ??= new Map(
+    return (this.#columns ??= new Map(
       [...registers].filter(([n]) => n <= access.positions.length).map(([n, register]) => [register, Math.max(0, n)]),
-    )
-    const columns = this.#columns
+    ))
+  }
+
+  #storedRows(x: Execution): StoredRows {
+    const columns = this.#columnsByRegister()
     return {
-      access,
+      access: this.options.access,
       entries: this.entries,
       outer: x.r,
       columnOf: (register) => columns.get(register),
       pseudoValue: (register, entry) => {
+        if (this.#outerRegisters.includes(register))
+          return this.#outer!.column(register).valueAt(this.outerRowOf(entry))
         if (this.hasRowColumns) this.load(x, entry, (this.#noColumns ??= this.decoderOf(new Set())))
         else this.tableColumns(x)
         return x.r[register]
@@ -184,7 +208,7 @@ export abstract class BatchedScan extends TableScan {
     if (this.#rest === 0) {
       const step = this.fill(x, true)
       if (step !== ROW) return step
-      const { batch } = this.options
+      const batch = this.fillsRows ? this.options.batch : undefined
       // Without a filter, tuples are decoded faster row by row.
       if (batch !== undefined && this.count >= knobs.minVectorEntries)
         this.selects ||= !batch.isEmpty || (!this.hasRowColumns && this.entries.slabs.some(hasColumns))
@@ -211,10 +235,19 @@ export abstract class BatchedScan extends TableScan {
 
   /** Rows that need no further test are counted, and neither fetched nor decoded. */
   override skip(rows: number): number {
-    if (this.selects) return this.hasBatches ? (this.#rows?.skip(rows) ?? 0) : 0
-    const skipped = this.options.filter === undefined ? Math.min(rows, this.count - this.at) : 0
-    this.at += skipped
-    return skipped
+    let skipped = this.selects && this.hasBatches ? (this.#rows?.skip(rows) ?? 0) : 0
+    if (this.options.filter !== undefined || this.options.batch?.isEmpty === false) return skipped
+    const entries = Math.min(rows - skipped, this.count + this.#rest - this.at)
+    skipped += entries
+    this.at += entries
+    this.#rest -= Math.max(0, this.at - this.count)
+    this.count = Math.max(this.count, this.at)
+    return skipped < rows ? skipped + this.skipUnread(rows - skipped) : skipped
+  }
+
+  /** As `skip`, for the rows after `entries`. */
+  protected skipUnread(_rows: number): number {
+    return 0
   }
 
   /** As `next`, by way of batches. */

@@ -99,7 +99,7 @@ export class RangeKeyScan extends KeyScan {
       this.#batch = undefined
       this.#at = 0
       const scan = this.#scans[this.#scan]
-      const step = scan.fill(x)
+      const step = scan.fillEntries(x)
       if (step === ROW) this.#batch = scan.entries
       else if (step === END) this.#scan++
       else return step

@@ -38,7 +38,9 @@ export interface ScanOptions {
   /** The columns that the plan only hands to the table's writer. `isUnread`: the writer does not read them either. */
   readonly carried?: { columns(): readonly number[]; readonly isUnread?: boolean }
   /** Set if the scan is long enough to read vectors. */
-  readonly batch: ScanFilter | undefined
+  batch: ScanFilter | undefined
+  /** Makes `batch` for a short scan that runs for many outer rows. */
+  readonly vectorize?: (() => ScanFilter) | undefined
   /** In a plan fragment: the only parts of the table that a sequential scan reads. */
   readonly slices?: readonly Span[]
   /** The caller reads the snapshot's rows from a replaced storage. */
@@ -129,8 +131,8 @@ export abstract class TableScan extends Operator {
     return new LargeValueReader(x.tx, x, this.options.access, 'snapshot', this.#fetchedColumns, this.#key >= 0)
   }
 
-  /** Replaces a cursor whose current batch has rows with out-of-line values. */
-  protected assembling(x: Execution, cursor: Omit<EngineCursor, 'seek'>): EngineCursor {
+  /** Replaces a cursor whose current batch has rows with out-of-line values. `mayTest`: the filter's outer registers are set. */
+  protected assembling(x: Execution, cursor: Omit<EngineCursor, 'seek'>, mayTest = true): EngineCursor {
     const { filter, filterUses, filterIsStable } = this.options
     const rejects = ({ bytes, view }: Slab, start: number): boolean => {
       this.decoder!.decode(x.r, bytes, view, start)
@@ -143,7 +145,7 @@ export abstract class TableScan extends Operator {
         throw error
       }
     }
-    const canReject = filterIsStable && !this.wantsPseudo
+    const canReject = mayTest && filterIsStable && !this.wantsPseudo
     return new AssemblingCursor(cursor, this.#largeValueReader(x), x, canReject ? rejects : undefined)
   }
 

@@ -180,7 +180,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
         rest,
         (own) =>
           new IndexScan({
-            ...scanOptions(rel, access, own, way === undefined && !unique ? mayRead : -1),
+            ...scanOptions(rel, access, own, unique ? (list === undefined ? -1 : lookups) : mayRead),
             index: way,
             unique,
             merges: merges && ordered !== undefined,

@@ -81,7 +81,7 @@ export class CollatedScan extends KeyScan {
         x.grow(entryBytes)
       }
       if (this.#at >= this.#count) {
-        const step = this.#ended ? END : this.#scan.fill(x)
+        const step = this.#ended ? END : this.#scan.fillEntries(x)
         this.#ended = step === END
         if (step !== ROW) return step
         this.#at = 0

@@ -291,6 +291,13 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
   const end = parts.findIndex((part) => part.term === undefined)
   const isVectorized = knobs.batchExecution && read >= batchRows
   if (isVectorized) probe('batchExecution')
+  const readsSession = scope.builder.sessionReads > sessionReads
+  const vectorize = (): ScanFilter =>
+    new ScanFilter(
+      parts.slice(0, end < 0 ? undefined : end),
+      isWhole ? parts.slice(end < 0 ? parts.length : end) : undefined,
+      readsSession,
+    )
   return {
     access,
     alias: scope.entry(rel.entry).alias,
@@ -302,13 +309,8 @@ export function scanOptions(rel: Rel, access: TableAccess, conditions: readonly 
     filterIsStable: filter?.isStable,
     carried: scope.carried?.entry === rel.entry ? scope.carried : undefined,
     remote: undefined,
-    batch: isVectorized
-      ? new ScanFilter(
-          parts.slice(0, end < 0 ? undefined : end),
-          isWhole ? parts.slice(end < 0 ? parts.length : end) : undefined,
-          scope.builder.sessionReads > sessionReads,
-        )
-      : undefined,
+    batch: isVectorized ? vectorize() : undefined,
+    vectorize: isWhole ? vectorize : undefined,
   }
 }
 

@@ -1,0 +1,220 @@
+/**
+ * Turns a list of row keys into batches of rows, in the order of the list. A row of a column block comes by position, so its
+ * columns are read later, and only those in use. There are three ways to the rows:
+ *
+ *   dense    keys that lie in order and close together share one cursor (dense-fetch.ts)
+ *   sorted   a long list is first fetched in key order, so that the rows of one block cost one cache miss between them
+ *   single   a point read for each key
+ */
+import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
+import { batchCapacity, type EntryBatch, recordHeader, type Slab, sortedOffsets } from '../../../storage/index.ts'
+import { MergedBatch } from '../../../transaction/index.ts'
+import type { Execution } from '../execution.ts'
+import { workOf } from '../work.ts'
+import { DenseFetch } from './dense-fetch.ts'
+
+const absent = -1
+const unfetched = -2
+/** Estimate: the buffers of a longer list are not worth keeping. */
+const maxPooledBytes = 256 * 1024
+
+/** The rows of a sorted fetch, by key number. Each tuple follows its key. */
+interface Copies {
+  readonly order: Int32Array
+  readonly rows: ByteWriter
+  readonly starts: Int32Array
+  readonly ends: Int32Array
+  readonly timestamps: Float64Array
+  fetched: number
+}
+
+const pool: RowFetch[] = []
+
+export class RowFetch {
+  readonly batch = new MergedBatch()
+  /** By entry of the batch: the tag that its key was added with. */
+  readonly tags = new Int32Array(batchCapacity)
+  /** The keys in the list, and the next one to fetch. */
+  count = 0
+  at = 0
+  #storage = 0
+  /** The keys, as records of a sorted run whose tags are their numbers. */
+  readonly #keys = new ByteWriter(1024)
+  readonly #keyStarts: number[] = []
+  readonly #keyTags: number[] = []
+  /** The batch's tuples, because a point read's result lasts only until the next one. */
+  readonly #tuples = new ByteWriter(4096)
+  #reusedKey: Uint8Array | undefined = undefined
+  /** Null if the list is not dense, and undefined until its first row is fetched. */
+  #dense: DenseFetch | null | undefined = undefined
+  #copies: Copies | undefined = undefined
+
+  static take(storage: number): RowFetch {
+    const fetch = pool.pop() ?? new RowFetch()
+    fetch.#storage = storage
+    return fetch
+  }
+
+  release(): void {
+    this.clear()
+    this.startBatch()
+    const bytes = this.#keys.buffer.length + this.#tuples.buffer.length
+    if (pool.length < knobs.maxPooledBatches && bytes <= maxPooledBytes) pool.push(this)
+  }
+
+  /** Empties the list. */
+  clear(): void {
+    this.#dense?.cursor.close()
+    this.#dense = this.#copies = undefined
+    this.count = this.at = 0
+    this.#keys.reset()
+  }
+
+  startBatch(): void {
+    this.batch.reset()
+    this.#tuples.reset()
+  }
+
+  get isFull(): boolean {
+    return this.#tuples.length >= knobs.maxBatchValueBytes
+  }
+
+  /** Adds a row's key without its storage id. */
+  add(bytes: Uint8Array, start: number, end: number, tag: number): void {
+    const keys = this.#keys
+    keys.reserve(recordHeader + 4 + end - start)
+    const { view, bytes: to } = keys.slab
+    let at = keys.length
+    view.setUint16(at, 4 + end - start)
+    view.setUint32(at + 2, 0)
+    view.setUint32(at + 6, this.count)
+    view.setUint32((at += recordHeader), this.#storage)
+    this.#keyStarts[this.count] = at
+    this.#keyTags[this.count++] = tag
+    at += 4
+    for (let i = start; i < end; i++) to[at++] = bytes[i]
+    keys.length = at
+  }
+
+  /** Adds the rows of a cursor to the batch. They outlast the cursor, but not its next wait. */
+  keep({ slabs, slab, keyStart, keyEnd, valueStart, valueEnd, timestamps, count }: EntryBatch, tag: number): void {
+    for (let i = 0; i < count; i++) {
+      const from = slabs[slab[i]]
+      this.tags[this.batch.count] = tag
+      if (from.columns !== undefined) this.batch.add(from, keyStart[i], keyEnd[i], valueStart[i], 0, timestamps[i])
+      else this.#addCopy(from, keyStart[i], keyEnd[i], from, valueStart[i], valueEnd[i], timestamps[i])
+    }
+  }
+
+  #addCopy(keys: Slab, keyStart: number, keyEnd: number, slab: Slab, start: number, end: number, at: number): void {
+    const tuples = this.#tuples
+    const first = tuples.length
+    tuples.words(keys, keyStart, keyEnd)
+    tuples.words(slab, start, end)
+    this.batch.add(tuples.slab, first, first + keyEnd - keyStart, first + keyEnd - keyStart, tuples.length, at)
+  }
+
+  #keyLength(i: number): number {
+    return this.#keys.slab.view.getUint16(this.#keyStarts[i] - recordHeader)
+  }
+
+  /** @param isKept the transaction may keep the array */
+  #key(i: number, isKept: boolean): Uint8Array {
+    const { buffer } = this.#keys
+    const start = this.#keyStarts[i]
+    const length = this.#keyLength(i)
+    const key = !isKept && this.#reusedKey?.length === length ? this.#reusedKey : new Uint8Array(length)
+    for (let k = 0; k < length; k++) key[k] = buffer[start + k]
+    if (!isKept) this.#reusedKey = key
+    return key
+  }
+
+  /** Copies the list's rows in key order, until they take `maxBytes`: ROW, WAIT or YIELD. */
+  fetchSorted(x: Execution, maxBytes: number): Step {
+    const { count } = this
+    const { view } = this.#keys.slab
+    this.#dense = null
+    const copies = (this.#copies ??= {
+      order: sortedOffsets(view, this.#keys.length, count),
+      rows: new ByteWriter(1 << 16),
+      starts: new Int32Array(count).fill(unfetched),
+      ends: new Int32Array(count),
+      timestamps: new Float64Array(count),
+      fetched: 0,
+    })
+    for (const { tx } = x, { rows } = copies; copies.fetched < count && rows.length < maxBytes; copies.fetched++) {
+      if (x.tick()) return YIELD
+      const i = view.getUint32(copies.order[copies.fetched] + 6)
+      const key = this.#key(i, true)
+      const step = tx.get(key)
+      if (step === WAIT) return this.#wait(x)
+      copies.starts[i] = step === END ? absent : rows.length
+      if (step === END) continue
+      rows.raw(key)
+      rows.words(tx.found.slab, tx.found.valueStart, tx.found.valueEnd)
+      copies.ends[i] = rows.length
+      copies.timestamps[i] = tx.found.timestamp
+    }
+    return ROW
+  }
+
+  /** Adds the rows of up to `most` further keys to an empty batch. Returns ROW or WAIT, and may have added rows in either case. */
+  addRows(x: Execution, most: number, acceptsColumns: boolean): Step {
+    const { tx } = x
+    const { found } = tx
+    const isRemote = tx.isRemote('read')
+    const isKept = tx.isRemote() || tx.isolation === 'serializable'
+    const { reads } = tx.store.engine
+    // The batch holds on to its blocks, also if the cache drops them.
+    const lastRead = (reads?.blocksRead ?? 0) + knobs.maxFetchedBlocks
+    if (this.#dense === undefined)
+      this.#dense = (isRemote ? undefined : DenseFetch.open(x, this.#keys.slab, this.#keyStarts, this.count)) ?? null
+    const dense = this.#dense
+    const copies = this.#copies
+    const { batch, tags } = this
+    const keys = this.#keys.slab
+    for (const end = Math.min(this.count, this.at + most); this.at < end && !this.isFull; this.at++) {
+      const i = this.at
+      const start = this.#keyStarts[i]
+      const length = this.#keyLength(i)
+      tags[batch.count] = this.#keyTags[i]
+      if (copies !== undefined && copies.starts[i] !== unfetched) {
+        const first = copies.starts[i]
+        if (first !== absent)
+          batch.add(copies.rows.slab, first, first + length, first + length, copies.ends[i], copies.timestamps[i])
+        continue
+      }
+      let step = dense === null ? END : dense.find(x, batch, start, length, this.count - i, acceptsColumns)
+      if (step === ROW) continue
+      if (step !== END) return step === WAIT ? WAIT : ROW
+      if (reads !== undefined && reads.blocksRead > lastRead) return ROW
+      const key = this.#key(i, isKept)
+      if (isRemote && tx.want(key)) {
+        if (batch.count > 0) return ROW
+        for (let k = i + 1; k < this.count; k++) tx.want(this.#key(k, true))
+      }
+      found.acceptsColumns = acceptsColumns
+      try {
+        step = tx.get(key)
+      } finally {
+        found.acceptsColumns = false
+      }
+      if (step === WAIT) return this.#wait(x)
+      if (step === END) continue
+      x.session.work += workOf.lookup
+      const { slab, valueStart, timestamp } = found
+      if (slab.columns !== undefined)
+        batch.add(slab, found.keyStart!, found.keyStart! + length, valueStart, 0, timestamp)
+      else this.#addCopy(keys, start, start + length, slab, valueStart, found.valueEnd, timestamp)
+    }
+    return ROW
+  }
+
+  #wait(x: Execution): Step {
+    // The read in flight keeps it.
+    this.#reusedKey = undefined
+    x.blocker = x.tx.blocker
+    return WAIT
+  }
+}

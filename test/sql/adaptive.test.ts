@@ -44,7 +44,8 @@ const misjudged =
   'select count(*)::int from sale join part on part.b = sale.b where x - y = 0 and y - x = 0 and z - id = 0'
 
 test('a nested loop far beyond its estimate switches to a hash join', async () => {
-  const [loop] = (await planOf(misjudged)).Plans
+  // The volatile call rules out a restart with another plan.
+  const [loop] = (await planOf(misjudged.replace('*', 'random()'))).Plans
   const lookups = Number(/^after (\d+) rows$/.exec(loop['Switched to Hash Join'])![1])
   assert.ok(lookups <= 256)
   assert.equal(loop['Actual Rows'], 10_000)
@@ -140,3 +141,68 @@ test('a correlated subquery hashes its table once its lookups have cost as much'
   assert.equal(await hashes(400), false)
   await db.query('commit')
 })
+
+for (const nodes of [1, 3])
+  describe(`a running query takes a better plan (nodes: ${nodes})`, () => {
+    let cluster: SimCluster
+    let client: Client
+    before(async () => {
+      cluster = await simCluster({ nodes, seed: 1 })
+      client = cluster.connect(nodes)
+      const table = (
+        name: string,
+        rows: number,
+        k: string,
+      ): string => `create table ${name} (id int primary key, k int, n int)
+        with (autovacuum_enabled = false); insert into ${name} select i, ${k}, i from generate_series(1, ${rows}) i; analyze ${name};`
+      // ANALYZE sees distinct keys in `a` and `b`, which then become equal. The planner cannot see that `c` matches only one row of `b`.
+      await client.script(`${table('a', 3000, 'i')} ${table('b', 3000, 'i')} ${table('c', 30_000, '3000 + i % 3000')}
+        update a set k = 1; update b set k = 1;
+        create sequence calls; set lattice.slow_query_threshold = -1`)
+    })
+    after(() => cluster[Symbol.asyncDispose]())
+
+    /** Returns the rows, and the counted work of the last statement. */
+    async function run(t: TestContext, sql: string): Promise<[rows: unknown[], work: number]> {
+      const { mock } = t.mock.method(ObservedRows.prototype, 'noteRun')
+      const { rows } = await client.query<any>(sql)
+      const work = Math.max(...mock.calls.map((call) => call.arguments[0]))
+      mock.restore()
+      return [rows.map((row) => Object.values(row).join()), work]
+    }
+
+    /** The first join is expected to return 15 rows. It returns nine million, which is over 9,000 units of work. */
+    const exploding = 'a join b on a.k = b.k and a.n - a.id = 0 join c on c.k = b.n'
+
+    for (const [name, sql, expected] of [
+      ['an aggregate', `select count(*) from ${exploding}`, ['30000']],
+      ['rows that have been found already', `select 0 union all select count(*) from ${exploding}`, ['0', '30000']],
+      ['a subquery', `select count(*) + (select min(n) from c) from ${exploding}`, ['30001']],
+    ] as const)
+      test(`a wrong join order costs a bounded factor: ${name}`, async (t) => {
+        for (let i = 0; i < 3; i++) {
+          const [rows, work] = await run(t, sql)
+          assert.deepEqual(rows, expected)
+          assert.ok(work < 1000, `${work}`)
+        }
+      })
+
+    test('so it does in a routine', async (t) => {
+      await client.query(`create function found() returns int language plpgsql as $$ begin
+        return (select count(*) from ${exploding}); end $$`)
+      const [rows, work] = await run(t, 'select found()')
+      assert.deepEqual(rows, ['30000'])
+      assert.ok(work < 1000, `${work}`)
+    })
+
+    test('EXPLAIN ANALYZE shows the restart', async (t) => {
+      const [lines] = await run(t, `explain analyze select count(*) from ${exploding}`)
+      assert.match(lines.join('\n'), /^Replanned .*\n {2}Restarts: 1\n/)
+    })
+
+    test('a query with a volatile call never starts again', async (t) => {
+      const sql = `select nextval('calls') union all select count(*) from ${exploding} where a.id <= 100`
+      assert.deepEqual((await run(t, sql))[0], ['1', '1000'])
+      assert.deepEqual((await run(t, "select currval('calls')"))[0], ['1'])
+    })
+  })

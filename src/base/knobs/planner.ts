@@ -152,6 +152,8 @@ export const plannerKnobs = {
   minFeedbackRows: threshold(1000, 1),
   /** For each FROM item: the counted work of a plan's runs from which planning it again may pay. */
   minFeedbackWork: threshold(25, 0),
+  /** Rows that a query holds back, so that it can still start again with another plan. */
+  maxReplanHeldRows: threshold(128, 1, 3),
   /** Bounds the planning work that feedback causes for one statement. */
   maxFeedbackCorrections: threshold(8, 1),
   /** A plan that feedback has made is compared with its predecessor for so many runs. */
@@ -207,6 +209,7 @@ export const plannerProbes = [
   'semiJoins',
   'adaptiveJoins',
   'cardinalityFeedback',
+  'replanning',
   'replacementPlanRejected',
   'estimatesByValue',
   'rareElementsDropped',

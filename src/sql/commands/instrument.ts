@@ -9,6 +9,7 @@ import { Gather } from '../execute/distributed/gather.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import { Filter } from '../execute/operators/basic.ts'
 import { LateRegisters } from '../execute/operators/rename.ts'
+import { Replanning } from '../execute/operators/replanning.ts'
 import { Sort } from '../execute/operators/sort.ts'
 import { TableScan } from '../execute/scan/scan.ts'
 import { SystemScan } from '../execute/scan/sources.ts'
@@ -86,6 +87,7 @@ export function instrument(roots: readonly Operator[], clock?: Clock, timing = t
       return skipped
     }
     countRejected(own, c)
+    if (operator instanceof Replanning) operator.onReplace = wrap
     if (operator instanceof Sort) operator.reports = true
     if (operator instanceof Gather) operator.analyze = timing ? 'timing' : 'rows'
     for (const input of operator.possibleInputs()) wrap(input)

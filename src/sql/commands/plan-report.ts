@@ -40,7 +40,16 @@ interface Child {
 }
 
 /** Operators that only move values between registers, or end what others began, are not shown. */
-const hidden = new Set(['Project', 'Subquery Scan', 'With', 'Lookahead', 'Read Barrier', 'Late Fetch', 'Search'])
+const hidden = new Set([
+  'Project',
+  'Subquery Scan',
+  'With',
+  'Lookahead',
+  'Read Barrier',
+  'Late Fetch',
+  'Search',
+  'Replanning',
+])
 /** Nodes that have conditions of their own: what is tested right above them is shown as theirs. */
 const tests = /Scan|Join|Loop|Aggregate/
 

@@ -120,6 +120,10 @@ export class Execution extends Account {
   tableCalls = 0
   /** False if producing a row may change a setting that the work on earlier rows reads. */
   readsAhead = true
+  /** The consumer takes every row, and has no use for the first ones early. */
+  readsAllRows = false
+  /** Operators yield while the session's counted work is above it (operators/replanning.ts). */
+  workLimit = Number.POSITIVE_INFINITY
 
   constructor(registers: number, parameters: readonly Value[], tx: Transaction, session: ExecutionSession, depth = 0) {
     super(session)
@@ -130,6 +134,11 @@ export class Execution extends Account {
     this.tx = tx
     this.types = session.types
     this.depth = depth
+  }
+
+  /** Lengthens the register file. A new register is undefined, which tells a subquery that it has not run. */
+  addRegisters(count: number): void {
+    while (this.r.length < count) this.r.push(undefined as unknown as Value)
   }
 
   /** Common tables' rows and the like, made at most once per execution; keyed by plan objects. */
@@ -168,7 +177,7 @@ export class Execution extends Account {
     if (interval > knobs.contendedSliceMicros)
       this.pace = Math.max(1, this.pace >> (interval > knobs.idleSliceMicros ? 2 : 1))
     else if (4 * interval < knobs.contendedSliceMicros && this.pace < this.#fullPace) this.pace *= 2
-    return now > this.deadline
+    return now > this.deadline || this.session.work > this.workLimit
   }
 
   /**

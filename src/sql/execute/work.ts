@@ -7,6 +7,6 @@ export const workOf = {
   vectorRow: 0.001,
   /** A row that is handled by itself. */
   row: 0.01,
-  /** A row that is read by its key, or the start of a nested loop's inner side. */
+  /** A row that is read by its key or spilled, or the start of a nested loop's inner side. */
   lookup: 0.04,
 } as const

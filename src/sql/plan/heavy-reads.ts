@@ -13,7 +13,7 @@ import { planEstimate } from './cost/plan-estimates.ts'
 import type { Planned } from './plan-query.ts'
 import type { PlanBuilder } from './scope.ts'
 
-interface Made {
+export interface Made {
   readonly builder: PlanBuilder
   readonly planned: Planned
 }

@@ -21,6 +21,7 @@ import type { Tables } from '../execute/tables.ts'
 import type { Entry, Expr, Query, SetReturning } from '../query.ts'
 import type { Field } from '../session-api.ts'
 import { ObservedRows, type RowEstimator } from './cost/observed-rows.ts'
+import { withReplanning } from './cost/replanner.ts'
 import { withRemoteQuery } from './distributed/remote-query.ts'
 import { tableFunctionBody } from './expressions/routine.ts'
 import { type Planner, planClusterRead, planParallelRead } from './heavy-reads.ts'
@@ -72,7 +73,7 @@ export function makePlan(
   if ((guarded || !rights.superuser) && context.replicated === undefined) checkRights(rights, query)
   if (thread.isWorker && !locks.every(({ key }) => isPlainlyStored(catalog.relation(Number(key)))))
     requireOrderingThread()
-  const plan: Planner = (adjust) => {
+  const planOnce: Planner = (adjust) => {
     const builder = new PlanBuilder(context, tables, rows, explained)
     builder.runsWhole = true
     builder.functionBodies = functionBodies
@@ -81,6 +82,8 @@ export function makePlan(
     return { builder, planned: planQuery(builder, query, undefined) }
   }
   const onlyReads = query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
+  const planAgain: Planner = (adjust) => bounded(context, () => planOnce(adjust))
+  const plan: Planner = onlyReads ? (adjust) => withReplanning(planOnce(adjust), planAgain) : planOnce
   const planRead = context.cluster !== undefined ? planClusterRead : context.hosts && planParallelRead
   // Fragments are planned by other sessions, which know only the present catalog.
   const mayDistribute = planRead && onlyReads && (setUpFragment !== undefined || !readsNewerStorage(context, locks))

@@ -102,7 +102,7 @@ export class PlanBuilder {
   /** One for each scan of a partitioned table, and for each write that routes rows. */
   readonly partitionReaches: PartitionReach[] = []
   /** For EXPLAIN. */
-  readonly widths: RowWidths | undefined
+  widths: RowWidths | undefined
   /** Tables of at least so many rows are read in batches where their conditions allow it. */
   readonly batchRows: number
   /** What a sort or a hash table holds before it goes to disk. Bytes. */

@@ -4,7 +4,7 @@ import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
 import { union } from '../operators/basic.ts'
 import { isDry } from '../speculation.ts'
-import { type LoopType, NestedLoop } from './join.ts'
+import { type Join, type LoopType, NestedLoop } from './join.ts'
 
 /** The rows that an open operator has not returned yet. Its owner opens and closes it. */
 class Remainder extends Operator {
@@ -43,14 +43,15 @@ export interface HashFallback {
   readonly work: number
   /** Returns all right rows, in the registers of the loop's right side. */
   readonly right: Operator
-  join(left: Operator, right: Operator): Operator
+  join(left: Operator, right: Operator): Join
 }
 
 export class AdaptiveLoop extends NestedLoop {
   readonly #remainder: Remainder
-  readonly #hash: Operator
+  readonly #hash: Join
   readonly #fallback: HashFallback
   #hashing = false
+  #rowsBefore = 0
   /** The left rows before the last switch. */
   #switchedAfter: number | undefined
 
@@ -61,6 +62,9 @@ export class AdaptiveLoop extends NestedLoop {
     this.#hash = fallback.join(this.#remainder, fallback.right)
     this.leftLimit = fallback.threshold
     this.workLimit = fallback.work
+  }
+  override get joinedLeftRows(): number {
+    return this.#hashing ? this.#switchedAfter! + this.#hash.joinedLeftRows : this.leftRows
   }
   override inputs(): readonly Operator[] {
     return this.#switchedAfter === undefined ? [this.left, this.right] : this.possibleInputs()
@@ -84,11 +88,13 @@ export class AdaptiveLoop extends NestedLoop {
       this.#remainder.rows = 0
       this.#hash.open(x)
       this.#hashing = true
+      this.#rowsBefore = this.rows
       this.#switchedAfter = this.leftRows
     }
     const step = this.#hash.next(x)
-    if (step === END && this.#remainder.ended)
-      this.observeLeft?.(x, this.leftSource, this.leftRows + this.#remainder.rows)
+    this.rows = this.#rowsBefore + this.#hash.rows
+    this.leftRows = this.#switchedAfter! + this.#remainder.rows
+    if (step === END && this.#remainder.ended) this.endLeft(x, this.leftSource, this.leftRows)
     return step
   }
   override close(x: Execution): void {

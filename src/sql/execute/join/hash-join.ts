@@ -106,7 +106,7 @@ export class HashJoin extends Join {
   }
   open(x: Execution): void {
     this.#release(x)
-    this.leftRows = 0
+    this.resetCounts()
     this.#hasPeeked = false
     if (!this.peeks || this.#keepsRight || this.#options.readsBoth) return this.#startBuild(x)
     this.#phase = 'peek'
@@ -120,7 +120,7 @@ export class HashJoin extends Join {
       this.#hasPeeked = true
       this.#startBuild(x)
     } else if (step === END) {
-      this.observeLeft?.(x, this.left, 0)
+      this.endLeft(x, this.left, 0)
       this.#phase = 'empty'
       reader.close(x)
     } else return step
@@ -132,6 +132,9 @@ export class HashJoin extends Join {
     // Without keys all rows are equal: nothing would divide them.
     this.#limit = this.spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
     this.#right.reader.open(x)
+  }
+  override get joinedLeftRows(): number {
+    return this.leftRows - Math.max(0, (this.#probed?.count ?? 0) - this.#at - 1)
   }
   /** Right rows that match nothing are part of the result. */
   get #keepsRight(): boolean {
@@ -171,6 +174,7 @@ export class HashJoin extends Join {
       const vectors = evaluateAll(x, reader.batch!, keys)
       table.add(reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count), vectors, types)
       x.session.work += 4 * workOf.vectorRow * reader.batch!.count
+      this.rightRows = table.rows.count
       this.#count(x)
       if (this.#bytes <= this.#limit) continue
       // A lower bound, which is reason enough to plan again if the estimate was far below it.
@@ -178,7 +182,7 @@ export class HashJoin extends Join {
       if (this.#divide(x)) return END
       this.#limit = Number.POSITIVE_INFINITY
     }
-    this.#nullRow = table.rows.count
+    this.#nullRow = this.rightTotal = table.rows.count
     this.observeRight?.(x, this.right, table.rows.count)
     table.index('newest')
     if (this.type === 'left' || this.type === 'full') table.rows.appendNulls(this.#arena)
@@ -273,6 +277,7 @@ export class HashJoin extends Join {
     const joined =
       this.type === 'semi' || this.type === 'anti' ? left : new JoinedBatch(left, this.#table!.rows, matches, arena)
     this.batch = tests === undefined ? joined : filter(x, joined, tests)
+    this.rows += this.batch.count
     return this.batch.count > 0 ? ROW : END
   }
   #markMatches(): Step {
@@ -288,7 +293,7 @@ export class HashJoin extends Join {
     const step = this.#hasPeeked ? ROW : reader.nextBatch(x)
     this.#hasPeeked = false
     if (step === END) {
-      this.observeLeft?.(x, this.left, this.leftRows)
+      this.endLeft(x, this.left, this.leftRows)
       this.#phase = 'unmatched'
     }
     if (step !== ROW) return step

@@ -12,6 +12,7 @@ import { END, ROW, type Step, WAIT } from '../../../base/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution, Operator } from '../execution.ts'
 import { KeptRows, KeptScan } from '../operators/row-store.ts'
+import { workOf } from '../work.ts'
 
 /** Each level takes other bits of a key's hash. */
 const levelBits = 4
@@ -110,6 +111,7 @@ export class JoinBatches {
       }
       const step = input.next(x)
       if (step !== ROW) return step
+      x.session.work += workOf.lookup
       const key = this.#options.keyOf(side)
       if (key === undefined && !keepAll) continue
       const rows = this.#rows[side][this.#batchOf(key)]

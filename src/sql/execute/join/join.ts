@@ -40,8 +40,15 @@ export abstract class Join extends Operator {
   protected rightKept: readonly number[] = []
   observeLeft: RowObserver | undefined = undefined
   observeRight: RowObserver | undefined = undefined
-  /** Left rows since `open`. */
+  /** Since `open`: the rows of each side, and those of the result. A right side that is read for each left row counts none. */
   leftRows = 0
+  rightRows = 0
+  rows = 0
+  /** The row count of a side that has ended. */
+  leftTotal: number | undefined = undefined
+  rightTotal: number | undefined = undefined
+  /** Whose runtime filter drops rows below the left side. */
+  leftFilter: 'own' | 'other' | undefined = undefined
   #ofLeft: ReadonlySet<number> = none
   #leftKept: readonly number[] | undefined
 
@@ -50,6 +57,23 @@ export abstract class Join extends Operator {
     this.type = type
     this.left = left
     this.right = right
+  }
+  /** Whether the right side does not depend on the left one. */
+  get readsRightOnce(): boolean {
+    return true
+  }
+  /** The left rows that `rows` come from. */
+  get joinedLeftRows(): number {
+    return this.leftRows
+  }
+  resetCounts(): void {
+    this.leftRows = this.rightRows = this.rows = 0
+    this.leftTotal = this.rightTotal = undefined
+  }
+  /** Call it at the left side's end. @param input as EXPLAIN shows it */
+  protected endLeft(x: Execution, input: Operator, rows: number): void {
+    if (this.leftTotal === undefined) this.observeLeft?.(x, input, rows)
+    this.leftTotal = rows
   }
   produces(): readonly number[] {
     // Down the left sides in one pass: chains of hundreds of joins are common in generated statements.
@@ -173,6 +197,9 @@ export class NestedLoop extends Join {
     this.rightUses = rightUses
     this.#keepsRight = right instanceof Materialize
   }
+  override get readsRightOnce(): boolean {
+    return this.#keepsRight
+  }
   protected override pipelinedInputs(): readonly Operator[] {
     return [this.left]
   }
@@ -183,7 +210,8 @@ export class NestedLoop extends Join {
   open(x: Execution): void {
     this.#inRight = false
     this.#held = false
-    this.leftRows = this.#rightWork = 0
+    this.#rightWork = 0
+    this.resetCounts()
     if (x.tx.isRemote()) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
     this.left.open(x)
   }
@@ -196,7 +224,7 @@ export class NestedLoop extends Join {
         const taken = isBeyond ? this.beyondLimit(x) : undefined
         if (taken !== undefined) return taken
         const step = this.left.next(x)
-        if (step === END) this.observeLeft?.(x, this.leftSource, this.leftRows)
+        if (step === END) this.endLeft(x, this.leftSource, this.leftRows)
         if (step !== ROW) return step
         this.leftRows++
         session.work += workOf.lookup
@@ -210,11 +238,14 @@ export class NestedLoop extends Join {
         this.#rightWork += session.work - before
         if (step === END) {
           this.#endRight(x)
+          if (this.#keepsRight) this.rightTotal ??= this.rightRows
           if (this.#matched || (type !== 'left' && type !== 'anti')) continue
           this.nullRight(x)
+          this.rows++
           return ROW
         }
         if (step !== ROW) return step
+        if (this.#keepsRight && this.leftRows === 1) this.rightRows++
         if (x.tick()) {
           this.#held = true
           return YIELD
@@ -228,6 +259,7 @@ export class NestedLoop extends Join {
       }
       this.#held = false
       this.#matched = true
+      if (type !== 'anti') this.rows++
       if (type === 'inner' || type === 'left') return ROW
       this.#endRight(x)
       if (type === 'semi') return ROW

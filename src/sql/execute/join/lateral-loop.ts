@@ -64,7 +64,7 @@ export class LateralLoop extends NestedLoop {
     const expansion = this.#expansion!
     const step = expansion.nextBatch(x)
     this.batch = expansion.batch
-    if (step === END) this.observeLeft?.(x, this.left, expansion.inputRows)
+    if (step === END) this.endLeft(x, this.left, expansion.inputRows)
     return step
   }
   override close(x: Execution): void {

@@ -32,7 +32,10 @@ function probeChain(top: Operator): { joins: HashJoin[]; scan: Operator } {
 
 /** The left inputs of these joins no longer return the rows that were estimated. */
 function stopObserving(joins: readonly HashJoin[]): void {
-  for (const join of joins) join.observeLeft = undefined
+  for (const join of joins) {
+    join.observeLeft = undefined
+    join.leftFilter ??= 'other'
+  }
 }
 
 /**
@@ -44,8 +47,10 @@ export function addJoinFilter(join: HashJoin, pays: (scan: Operator) => boolean)
   const { joins, scan } = probeChain(join.left)
   // A join that probes the scan's own batches drops rows as early as a filter would.
   if ((joins.length === 0 && scan.hasBatches) || !pays(scan)) return
-  if (addFilter(scan, join.keys[0].left.register, { text: join.keyText, keep: (batch) => join.keepMatching(batch) }))
-    stopObserving([join, ...joins])
+  if (!addFilter(scan, join.keys[0].left.register, { text: join.keyText, keep: (batch) => join.keepMatching(batch) }))
+    return
+  join.leftFilter = 'own'
+  stopObserving([join, ...joins])
 }
 
 export function addTopFilter(sort: Sort): void {

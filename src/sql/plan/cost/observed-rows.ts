@@ -12,12 +12,10 @@ import { getOrInsert, knobs, probe } from '../../../base/index.ts'
 import type { RowObserver } from '../../execute/join/join.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Entry, Query } from '../../query.ts'
+import { type Corrections, factorKey, floorKey, JoinCounts } from './join-counts.ts'
 
 /** @param mayLag accepts a cached estimate that a load may have outdated */
 export type RowEstimator = (oid: number, mayLag?: boolean) => number | undefined
-
-/** Row counts by signature, which identifies a set of relations with their conditions. */
-type Corrections = ReadonlyMap<number, number>
 
 /** A plan that has been replaced: what it was made with, and its average work. */
 interface Predecessor {
@@ -48,6 +46,7 @@ export function continueHistory(statement: Query, owner: object): void {
 }
 
 export class ObservedRows {
+  readonly joins: JoinCounts
   #outdated = false
   /** The sizes that this plan assumes, by OID. */
   #tableRows: Map<number, number | undefined> | undefined
@@ -65,15 +64,32 @@ export class ObservedRows {
   #work = 0
   #uses: Map<number, number> | undefined
 
-  constructor(statement: Query | undefined) {
+  /** @param rows replaces the statement's corrections */
+  constructor(statement: Query | undefined, rows?: Corrections) {
     this.#statement = statement
     const history = statement && histories.get(statement)
-    this.#rows = history?.rows
+    this.#rows = rows ?? history?.rows
+    this.joins = new JoinCounts(this.#rows)
     this.#predecessor = history?.predecessor
   }
 
   get #history(): History {
     return this.#statement === undefined ? {} : getOrInsert(histories, this.#statement, () => ({}))
+  }
+
+  /** About what it costs to plan the statement, as counted work. */
+  get planningWork(): number {
+    return knobs.minFeedbackWork * this.#uses!.size
+  }
+
+  /** Returns the observer for a plan that replaces this one within a run. */
+  corrected(corrections: Corrections): ObservedRows {
+    return new ObservedRows(this.#statement, merged(this.#rows, corrections))
+  }
+
+  /** Call it before `noteRun` if such a plan has ended the run. */
+  learnFrom(replacement: ObservedRows): void {
+    this.#surprises = merged(replacement.#rows, replacement.#surprises ?? new Map())
   }
 
   /** Whether the statement has run often enough for a longer search. */
@@ -126,12 +142,11 @@ export class ObservedRows {
     }
     const { replacements = 0, rejectedWork = -1 } = history
     if (surprises === undefined || replacements >= knobs.maxFeedbackCorrections || average <= rejectedWork) return
-    // Planning takes time, too.
-    if (Math.max(this.#work, work) < knobs.minFeedbackWork * this.#uses!.size) return
+    if (Math.max(this.#work, work) < this.planningWork) return
     probe('cardinalityFeedback')
     history.replacements = replacements + 1
     history.predecessor = { rows: history.rows, work: this.#runs === 0 ? Number.POSITIVE_INFINITY : average }
-    history.rows = new Map([...(history.rows ?? []), ...surprises])
+    history.rows = merged(history.rows, surprises)
     this.#outdated = true
   }
 
@@ -160,7 +175,14 @@ export class ObservedRows {
   }
 
   rows(signature: number | undefined, estimate: number): number {
-    return (signature === undefined ? undefined : this.#rows?.get(signature)) ?? estimate
+    const rows = this.#rows
+    if (signature === undefined || rows === undefined) return estimate
+    return rows.get(signature) ?? Math.max(estimate, rows.get(floorKey(signature)) ?? 0)
+  }
+
+  /** Returns the factor for the estimated rows of a join over these edges. */
+  factor(edges: readonly number[]): number {
+    return edges.reduce((product, edge) => product * (this.#rows?.get(factorKey(edge)) ?? 1), 1)
   }
 
   observer(signature: number | undefined, estimate: number): RowObserver | undefined {
@@ -177,6 +199,11 @@ export class ObservedRows {
       this.#surprises.set(signature, Math.max(1, actual))
     }
   }
+}
+
+function merged(older: Corrections | undefined, newer: Corrections): Map<number, number> {
+  // A new lower bound also withdraws an old count.
+  return new Map([...[...(older ?? [])].filter(([key]) => !newer.has(floorKey(key))), ...newer])
 }
 
 /** Mixes two numbers into a positive 31-bit one. The signature of a join is the sum of those of its inputs. */

@@ -11,7 +11,7 @@ import { firstUserOid } from '../../types/oids.ts'
 import { columnOf, selectivity } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { signatureOf } from '../cost/observed-rows.ts'
-import { built, cheapest, type Order, type Path, rowCost, sortCost } from '../paths/access-path.ts'
+import { built, cheapest, decodeCost, type Order, type Path, rowCost, sortCost } from '../paths/access-path.ts'
 import { planSort } from '../plan-query.ts'
 import type { PlanBuilder } from '../scope.ts'
 import {
@@ -70,7 +70,7 @@ export function joinAll(items: readonly Item[], conditions: readonly Condition[]
   const groups = connected(items, usable).map((members) => joinGroup(members, usable, outer))
   groups.sort((a, b) => a.rows - b.rows)
   return groups.reduce((left, right) => ({
-    ...joinPair(left, right, right.rels, linkOf([], left.rels, right.rels)),
+    ...joinPair(left, right, right.rels, linkOf([], left.rels, right.rels, outer)),
     rels: new Set([...left.rels, ...right.rels]),
   }))
 }
@@ -185,15 +185,12 @@ function ownersOf(items: readonly Item[]): Map<Rel, number> {
 
 function single(item: Item, own: readonly Condition[], outer: ReadonlySet<Rel>): Joined {
   const path = cheapest(item.paths(outer, own))
-  const rels = [...item.rels]
-  // A path that runs again for each outer row has no single row count.
-  const isRepeated = outer.size > 0 || rels.length === 0 || rels.some((rel) => rel.scope.correlated)
   // A count does not correct the plans for parameters with another estimate.
   const variant = signatureOf(
     own.length,
     Math.round(Math.log(Math.max(1, path.rows)) / Math.log(knobs.planRowTolerance)),
   )
-  const signature = isRepeated ? undefined : rels.reduce((sum, rel) => sum + signatureOf(rel.signature, variant), 0)
+  const signature = isRepeated(item.rels, outer) ? undefined : edgeOf(item.rels, variant)
   // Fractions of a row, mostly from correlated conditions, would make every later join look free. The results of joins keep
   // theirs, or their estimates would depend on the join order.
   const rows = outer.size > 0 ? path.rows : Math.max(1, path.rows)
@@ -234,13 +231,54 @@ interface Link {
   readonly conditions: readonly Condition[]
   readonly selectivity: number
   readonly keys: HashKeys
+  /** See cost/join-counts.ts. Undefined if the join runs again for each outer row. */
+  readonly edges: readonly number[] | undefined
+  /** The part of `selectivity` that a run has taught. */
+  readonly factor: number
   /** If the right input is one item: joins it to a left input. */
   join: ((left: Joined) => Path) | undefined
 }
 
-function linkOf(conditions: readonly Condition[], left: ReadonlySet<Rel>, right: ReadonlySet<Rel>): Link {
+function linkOf(
+  conditions: readonly Condition[],
+  left: ReadonlySet<Rel>,
+  right: ReadonlySet<Rel>,
+  outer: ReadonlySet<Rel>,
+): Link {
   const keys = hashKeys(conditions, left, right)
-  return { conditions, selectivity: combinedSelectivity(conditions), keys, join: undefined }
+  const edges = isRepeated(left, outer) ? undefined : [...new Set(conditions.map(({ rels }) => edgeOf(rels)))]
+  const factor = edges === undefined ? 1 : builderOf(left).observed.factor(edges)
+  return { conditions, selectivity: factor * combinedSelectivity(conditions), keys, edges, factor, join: undefined }
+}
+
+function edgeOf(rels: Iterable<Rel>, variant = -1): number {
+  let sum = 0
+  for (const rel of rels) sum += signatureOf(rel.signature, variant)
+  return sum
+}
+
+/** A path that runs again for each outer row has no single row count. */
+function isRepeated(rels: ReadonlySet<Rel>, outer: ReadonlySet<Rel>): boolean {
+  for (const rel of rels) if (rel.scope.correlated) return true
+  return outer.size > 0 || rels.size === 0
+}
+
+/** The path of a join, whose operator's counts can correct the plan while it runs. */
+function watched(
+  { observed }: PlanBuilder,
+  path: Path,
+  signature: number | undefined,
+  rows: number,
+  left: Path,
+  right: Path | undefined,
+  edges: readonly number[] | undefined,
+): Path {
+  const { startup, cost, ordered, batched } = path
+  const build = (): Operator =>
+    edges === undefined
+      ? path.build()
+      : observed.joins.watch(path.build(), { left, right, rows, cost: cost - path.rows * rowCost, edges })
+  return { rows, startup, cost, ordered, batched, signature, build }
 }
 
 /** The items of a search, and the conditions between them. */
@@ -291,6 +329,7 @@ class Graph {
         tested.map((edge) => edge.condition),
         left,
         right,
+        this.outer,
       ),
     )
   }
@@ -310,17 +349,26 @@ class Graph {
       const path = cheapest(item.paths(new Set([...first.rels, ...outer]), conditions))
       const mayPay = (path.cost > cheapLookupCost || first.rows > knobs.minJoinSwitchRows) && subset(needs, outer)
       const once = alone ?? (mayPay ? cheapest(item.paths(outer, own)) : undefined)
-      const lookup = { path, once, whole: readsOneTable(item) ? once : undefined }
+      // A lookup that finds more rows costs more.
+      const cost = Math.max(path.cost, Math.min(link.factor * path.cost, once?.cost ?? Number.POSITIVE_INFINITY))
+      const lookup = {
+        path: cost === path.cost ? path : { ...path, cost },
+        once,
+        whole: readsOneTable(item) ? once : undefined,
+      }
       const kept = alone ?? (isRescan(path, once) ? once : undefined)
       return (input) => joinPair(input, kept, rels, link, lookup)
     }
-    const id = [...rels, ...needs].reduce((sum, rel) => sum + signatureOf(rel.signature, -2 - rels.size), 0)
+    const id = edgeOf([...rels, ...needs], -2 - rels.size)
+    const edges = link.edges && [id]
+    const factor = builder.observed.factor(edges ?? [])
     const streams = this.#streams
     return (input) => {
       spend(10)
       const path = withFilter(joinTo(input, outer, streams), conditions)
       const signature = input.signature && input.signature + id
-      return Object.assign(path, { signature, rows: builder.observed.rows(signature, path.rows) })
+      const rows = builder.observed.rows(signature, factor * path.rows)
+      return watched(builder, path, signature, rows, input, undefined, edges)
     }
   }
 }
@@ -349,6 +397,7 @@ function exhaustive(graph: Graph, bound: number): Joined | undefined {
     if (mask === lowest) continue
     near[mask] = near[lowest] | near[mask ^ lowest]
     let chosen: Path | undefined
+    let rows: number | undefined
     let limit = Math.min(Number.MAX_VALUE, bound * (1 + tolerance))
     for (let right = (mask - 1) & mask; right > 0; right = (right - 1) & mask) {
       const left = mask ^ right
@@ -369,10 +418,14 @@ function exhaustive(graph: Graph, bound: number): Joined | undefined {
       }
       const joined = only < 0 ? joinPair(l, r, r!.rels, link) : graph.joinItem(l, only, link)
       // The last join's rows may be decoded. The others' mostly go to another join.
-      const cost = mask === full ? joined.cost : inputCost(joined)
-      if (cost > limit) continue
+      const isDecoded = mask === full || !joined.batched
+      const cost = isDecoded ? joined.cost : inputCost(joined)
+      // All splits return the same rows. The one that underestimates them most must not win for that.
+      const unbiased = cost + ((rows ?? joined.rows) - joined.rows) * (isDecoded ? rowCost : rowCost - decodeCost)
+      if (unbiased > limit) continue
       chosen = joined
-      limit = cost * (1 - tolerance)
+      rows ??= joined.rows
+      limit = unbiased * (1 - tolerance)
     }
     if (chosen === undefined) continue
     const rels = new Set<Rel>()
@@ -443,13 +496,13 @@ function joinPair(
   left: Joined,
   rightAlone: Path | undefined,
   rightRels: ReadonlySet<Rel>,
-  { conditions, selectivity: share, keys }: Link,
+  { conditions, selectivity: share, keys, edges, factor: taught }: Link,
   lookup?: { readonly path: Path; readonly once: Path | undefined; readonly whole: Path | undefined },
 ): Path {
   spend(10 + conditions.length)
   const builder = builderOf(left.rels)
   const signature = left.signature && rightAlone?.signature && left.signature + rightAlone.signature
-  const perLeftRow = rightAlone === undefined ? lookup!.path.rows : rightAlone.rows * share
+  const perLeftRow = rightAlone === undefined ? taught * lookup!.path.rows : rightAlone.rows * share
   const factor = conditions.length === 0 ? 1 : (builder.fragmentInputs?.joinFactor(left.rels, rightRels) ?? 1)
   const rows = builder.observed.rows(signature, Math.max(1e-6, left.rows * perLeftRow * factor))
   const ways = rightAlone ? joinWays('inner', left, rightAlone, left.rels, rightRels, conditions, rows, keys) : []
@@ -463,7 +516,7 @@ function joinPair(
       build: () => lookupJoin('inner', built(left), loop),
     })
   }
-  return Object.assign(cheapest(ways), { signature })
+  return watched(builder, cheapest(ways), signature, rows, left, rightAlone, edges)
 }
 
 /** Whether it is a table, also with policies or table partitions. Its plan is then cheap enough to be built twice. */

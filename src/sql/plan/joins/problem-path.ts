@@ -17,6 +17,7 @@ import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
 import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
+import { inputCost } from './join-methods.ts'
 import { joinAll, joinInOrder } from './join-order.ts'
 import { withDerivedFilters } from './or-conditions.ts'
 import { type Condition, containsSublink, type Rel, relsOf, subset } from './rel.ts'
@@ -95,7 +96,12 @@ function joinedPath(
       if (isTable && builder.context.reads)
         rel.laterConditions = late.filter((c) => c.rels.size === 1 && c.rels.has(rel))
     let operator = joined === undefined ? new OneRow() : built(joined)
-    for (const way of ways) operator = joinedBy(way, operator)
+    for (const way of ways) {
+      operator = joinedBy(way, operator)
+      if (way !== ways[0] || joined?.signature === undefined) continue
+      const estimate = { left: joined, right: undefined, rows: way.rows, cost: inputCost(joined) + way.cost, edges: [] }
+      items[0].builder.observed.joins.watch(operator, estimate)
+    }
     if (late.length > 0) operator = filtered(operator, late)
     return once.length === 0 ? operator : constantFilter(operator, once)
   }

@@ -176,6 +176,7 @@ export class QueryRun extends StatementDriver {
     const isLong = estimatedRows >= knobs.minVectorEntries && fields !== undefined && !builder.hasEffects
     const source =
       streams && isLong && sink.takesSlices && operator.hasBatches ? new ResultRows(operator, fields) : operator
+    this.x.readsAllRows = maxRows === 0
     if (this.#movable !== undefined) this.#movable.source = source
     return this.#movable ?? source
   }

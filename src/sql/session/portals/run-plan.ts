@@ -156,6 +156,7 @@ export function* runPlan(
 /** Returns undefined if the statement has restarted. */
 function* rowsOf(run: PlanRun, fields: readonly Field[], most: number): Generator<Step, PlanResult | undefined, void> {
   const { x } = run
+  x.readsAllRows = most === Infinity
   const rows: Value[][] = []
   let count = 0
   let values: Account | undefined

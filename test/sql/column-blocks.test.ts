@@ -190,3 +190,31 @@ test('VACUUM has tombstones merged with the rows that they hide', async (t) => {
   await engine.compactionsDone()
   assert.ok(merged())
 })
+
+test('LIKE, ranges and joins give the same rows over stored columns as over computed ones', async (t) => {
+  const { sql, byColumn } = await start(t)
+  await sql(`create table t (id int primary key, small int, wide int8, body text);
+    insert into t select g, g * 7 % 250 - 9, (g * 1000003::int8) % 4000000000 - 5, body from generate_series(1, 6000) g,
+      lateral (select case when g % 41 > 0 then 'dle' || md5(g::text) || case when g % 13 = 0 then 'nëedle%' when g % 17 = 0 then 'NËEDLE' else 'nëe' end end body) b`)
+  await sql('checkpoint')
+  await sql("delete from t where id % 700 = 0; update t set body = 'nëedle' where id % 901 = 0")
+  assert.ok((await byColumn('t')) > 5900)
+  const likes = ['%nëedle%', '%nëedle', 'dle1%', '%a%nëedle%', '%nëedle\\%', '%dle%', '%absent%'].flatMap((pattern) =>
+    ['body like', 'body not like', 'small > 20 and body like'].map((left) => `${left} '${pattern}'`),
+  )
+  await sql("create collation blind (provider = icu, locale = 'und-u-ks-level1', deterministic = false)")
+  await assert.rejects(sql("select from t where body collate blind like '%absent%'"), { code: '0A000' })
+  const others = [
+    'small between -3 and 100',
+    'wide > 3000000000',
+    'small < 50 and wide < 100000000',
+    'wide + small < 1e9',
+  ]
+  for (const condition of [...likes, ...others, 'id in (select 3 * small from t)']) {
+    const computed = `(select (r).* from unnest((select array_agg(t) from t)) r) t`
+    const [stored, expected] = [`t where ${condition}`, `${computed} where ${condition}`].map(
+      (from) => `select count(*), sum(id), sum(wide) from ${from}`,
+    )
+    assert.deepEqual(await sql(stored), await sql(expected), condition)
+  }
+})

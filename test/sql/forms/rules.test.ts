@@ -15,6 +15,9 @@ const schema = `
   insert into t select i, nullif(i % 50, 0), nullif(i % 7, 0), (array[1.0, 1.00, 2])[1 + i % 3], 'n' || i from generate_series(1, 500) i;
   create table u (id int primary key, c int, code varchar unique);
   insert into u values (1, 1, 'x'), (2, null, 'x '), (3, 1, null);
+  create table parent (id int primary key, n int); create table child () inherits (parent);
+  insert into parent values (1, 1); insert into child values (1, 2);
+  create table deferred (id int primary key deferrable, n int);
   create function above(int) returns setof t language sql stable as 'select * from t where id > $1';
   create function changing() returns setof t language sql as 'select * from t';
   create function endless(int) returns setof int language sql stable as 'select 1';
@@ -130,6 +133,18 @@ const rules: Record<string, readonly (readonly [before: string, after: string | 
     ['select count(*) from t group by price having price = 1', 'select count(*) from t where price = 1 group by price'],
     same("select count(*) from t group by price having price::text <> '3'"),
     same('select count(*) from t group by rollup (a) having a is null'),
+  ],
+  dropDependentGroupKeys: [
+    ['select name, count(*) from t group by name, id, a', 'select name, count(*) from t group by id'],
+    [
+      'select code, (select c + 1), sum(b) from t left join u on u.id = a group by u.id, c, code, name',
+      'select code, (select c + 1), sum(b) from t left join u on u.id = a group by u.id, name',
+    ],
+    same('select c from u group by code, c'),
+    same('select name, grouping(name) from t group by id, name'),
+    same('select name from t group by rollup (id, name)'),
+    same('select n from parent group by id, n'),
+    same('select n from deferred group by id, n'),
   ],
   dropUnusedWindows: [['select id from t window w as (order by a)', 'select id from t']],
   reduceOuterJoins: [

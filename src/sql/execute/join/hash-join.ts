@@ -273,7 +273,8 @@ export class HashJoin extends Join {
     x.session.work += count * (isTested ? workOf.row : workOf.vectorRow)
     if (this.#marks !== undefined) for (let i = 0; i < count; i++) this.#marks[matches[i]] = 1
     if (existence !== undefined) return END
-    const left = new Selection(this.#probed!, rows, count, arena)
+    const isWhole = count === this.#probed!.count && rows[0] === 0 && this.#table!.isUnique && !isTested
+    const left = isWhole ? this.#probed! : new Selection(this.#probed!, rows, count, arena)
     const joined =
       this.type === 'semi' || this.type === 'anti' ? left : new JoinedBatch(left, this.#table!.rows, matches, arena)
     this.batch = tests === undefined ? joined : filter(x, joined, tests)
@@ -298,10 +299,14 @@ export class HashJoin extends Join {
     }
     if (step !== ROW) return step
     const vectors = evaluateAll(x, reader.batch!, keys)
-    const batch = (this.#probed = reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count))
-    this.#matches = this.#table!.find(batch, vectors, types, batch.count)
-    this.leftRows += batch.count
-    x.session.work += batch.count * workOf.vectorRow
+    const all = reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count)
+    this.leftRows += all.count
+    x.session.work += all.count * workOf.vectorRow
+    const [batch, own] = this.#keepsLeft || all.count === 1 ? [all, vectors] : this.#table!.candidates(all, vectors)
+    if (batch.count === 0) return END
+    this.#probed = batch
+    this.#matches = this.#table!.find(batch, own, types, batch.count)
+    if (all.count > 1) this.#count(x)
     return ROW
   }
 
@@ -406,11 +411,15 @@ export class HashJoin extends Join {
     return ROW
   }
 
-  /** Returns the rows of a scan whose value of the only key is in the table. */
+  /** Returns the rows of a scan whose value of the only key may be in the table. */
   keepMatching(batch: Batch): Batch {
     if (this.#phase !== 'probe') return batch
     const { keys, types } = this.#left
-    const rows = this.#table!.find(batch, [batch.column(keys[0].register!)], types, batch.count)
+    const vectors = [batch.column(keys[0].register!)]
+    const candidates = batch.arena.integers()
+    const found = this.#table!.keys.candidates(vectors, candidates)
+    if (found >= 0) return batch.select(candidates, found)
+    const rows = this.#table!.find(batch, vectors, types, batch.count)
     let count = 0
     for (let i = 0; i < batch.count; i++) if (rows[i] >= 0) rows[count++] = i
     return batch.select(rows, count)

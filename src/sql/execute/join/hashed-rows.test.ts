@@ -16,8 +16,10 @@ const rarely = (unusual: readonly Value[], usual: Value) =>
   random.chance(0.002) ? unusual[random.below(unusual.length)] : usual
 
 /** Each draws a key. Dense integers are addressed directly, and sparser ones pass a bitmap. */
+let rising = 0
 const kinds: Record<string, [oid: number, draw: () => Value]> = {
   dense: [int8Oid, () => signed(1000)],
+  ascending: [int8Oid, () => (rising = (rising + random.below(2)) % 3000)],
   sparse: [int8Oid, () => 2 ** 40 + 97 * signed(1000)],
   wide: [int8Oid, () => rarely([2n ** 53n, -(2n ** 63n)], signed(2 ** 31))],
   float: [float8Oid, () => rarely([Number.NaN, -0, 2 ** 900, 2 ** 901, Number.NEGATIVE_INFINITY], signed(500) / 4)],
@@ -33,9 +35,10 @@ for (const [name, [oid, draw]] of Object.entries(kinds))
   for (const first of ['newest', 'oldest'] as const)
     test(`rows are found by ${name} keys, ${first} first, as a Map of lists has them`, () => {
       const [type, arena, table] = [builtinType(oid), new Arena(), new HashedRows([0], 1)]
+      rising = 0
       const expected = new Map<unknown, string[]>()
       const keysOf = (count: number) => {
-        const hasNulls = random.chance(0.5)
+        const hasNulls = random.chance(name === 'ascending' ? 0.02 : 0.5)
         const keys = valueVector(Array.from({ length: count }, () => (hasNulls && random.chance(0.1) ? null : draw())))
         arena.release()
         if (random.chance(0.5)) keys.unbox(arena)
@@ -54,7 +57,10 @@ for (const [name, [oid, draw]] of Object.entries(kinds))
       for (let round = 0; round < 40; round++) {
         const keys = keysOf(200)
         const matches = table.find(new BareBatch(keys.count, arena, []), [keys], [type], keys.count)
+        const candidates = arena.integers()
+        const kept = table.keys.candidates([keys], candidates)
         for (const [i, key] of keys.boxed().entries()) {
+          assert.ok(kept < 0 || matches[i] < 0 || candidates.subarray(0, kept).includes(i), String(key))
           const found: Value[] = []
           for (let row = matches[i]; row >= 0; row = table.following[row])
             found.push(table.rows.columns[0].valueAt(row))

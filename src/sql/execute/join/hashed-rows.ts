@@ -5,6 +5,9 @@ import { RowStore, withRoom } from '../vector/column-store.ts'
 import { KeyTable } from '../vector/key-table.ts'
 import type { Vector } from '../vector/vector.ts'
 
+/** Estimate: a filter that does not pay is tried again after this many batches. */
+const batchesBetweenTries = 15
+
 const noRows = new Int32Array(0)
 
 export class HashedRows {
@@ -16,6 +19,8 @@ export class HashedRows {
   following = noRows
   /** Whether no key has two rows. */
   isUnique = false
+  /** So many batches pass unfiltered, because most rows of the last filtered one had a match. */
+  #unfiltered = 0
 
   constructor(registers: readonly number[], width: number) {
     this.rows = new RowStore(registers)
@@ -50,6 +55,16 @@ export class HashedRows {
     for (let n = 0; n < keys.count; n++) if (keys.hasNull(n)) heads[n + 1] = -1
     this.isUnique = keys.count === count
     keys.seal()
+  }
+
+  /** Drops rows that certainly have no match, in one pass over a bitmap. Returns the others, and their keys. */
+  candidates(batch: Batch, keys: readonly Vector[]): [Batch, readonly Vector[]] {
+    if (this.#unfiltered-- > 0) return [batch, keys]
+    const rows = batch.arena.integers()
+    const count = this.keys.candidates(keys, rows)
+    this.#unfiltered = 2 * count > batch.count ? batchesBetweenTries : 0
+    if (count < 0 || count === batch.count) return [batch, keys]
+    return [batch.select(rows, count), count === 0 ? keys : keys.map((key) => key.take(rows, count, batch.arena))]
   }
 
   /** Returns each row's first match, or -1. */

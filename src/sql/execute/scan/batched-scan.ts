@@ -25,6 +25,8 @@ export abstract class BatchedScan extends TableScan {
   protected count = 0
   /** `next` takes its rows from batches. */
   protected selects = false
+  /** Whether `fill` brings the entries in the order of their keys. */
+  protected readonly isInKeyOrder: boolean = false
   /** The entries after `count`. */
   #rest = 0
   #arena: Arena | undefined
@@ -160,6 +162,7 @@ export abstract class BatchedScan extends TableScan {
     return {
       access: this.options.access,
       entries: this.entries,
+      isInKeyOrder: this.isInKeyOrder,
       outer: x.r,
       columnOf: (register) => columns.get(register),
       pseudoValue: (register, entry) => {

@@ -14,6 +14,7 @@ export type GatheredRow = readonly [keys: readonly (string | null)[], states: re
 export class SeqScan extends BatchedScan {
   /** Takes the groups that come among the rows. Set by the aggregation that has asked for them. */
   onGathered: ((x: Execution, group: GatheredRow) => void) | undefined
+  protected override readonly isInKeyOrder = true
   #cursor: EngineCursor | undefined
   #ended = false
   #isFirst = true

@@ -104,9 +104,17 @@ export function where(batch: Batch, vector: Vector): Batch {
 }
 
 export function trueRows(vector: Vector, rows: Int32Array, arena: Arena): number {
-  const { numbers, nulls, count } = truthOf(vector, arena)
+  const { count, entries, codes } = vector
+  const { numbers, nulls = noNulls } = truthOf(entries ?? vector, arena)
   let kept = 0
-  if (nulls === undefined)
+  if (entries !== undefined) {
+    const passes = arena.flags()
+    for (let i = 0; i < entries.count; i++) passes[i] = numbers[i] & ~nulls[i]
+    for (let i = 0; i < count; i++) {
+      rows[kept] = i
+      kept += passes[codes[i]]
+    }
+  } else if (nulls === noNulls)
     for (let i = 0; i < count; i++) {
       rows[kept] = i
       kept += numbers[i] | 0

@@ -9,6 +9,7 @@ import { dayMicros } from '../../types/datetime/calendar.ts'
 import type { Type } from '../../types/type.ts'
 import { type Arena, fractions, noNulls } from './arena.ts'
 import { isUuid } from './key-codes.ts'
+import { storedLike } from './stored-like.ts'
 import { isPlainText } from './stored-text.ts'
 import { sameBytes } from './string-table.ts'
 import { constantVector, numberVector, type Vector } from './vector.ts'
@@ -125,6 +126,8 @@ const kernels = new Map<string, Kernel | undefined>([
   ['int8_numeric', fromInteger],
   ['texteq', storedEquality(1, isPlainText)],
   ['textne', storedEquality(0, isPlainText)],
+  ['textlike', (a, b, arena) => storedLike(a, b, 1, arena)],
+  ['textnlike', (a, b, arena) => storedLike(a, b, 0, arena)],
   ['uuid_eq', storedEquality(1, isUuid)],
   ['uuid_ne', storedEquality(0, isUuid)],
   [

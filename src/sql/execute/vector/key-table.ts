@@ -14,8 +14,12 @@ import { takeIntegers, type Vector } from './vector.ts'
 let codes = new Float64Array(4 * batchCapacity)
 let words = new Int32Array(codes.buffer)
 
-/** Estimate: `seal` addresses keys directly if they take no more words each than this, and filters by a bitmap up to 32 times as sparse. */
+/** Estimate: a sealed table addresses keys directly if they take no more words each than this, and filters by a bitmap up to 32 times as sparse. */
 const maxWordsPerKey = 16
+/** Estimate: so many words cost nothing beside a long batch, however few the keys are. */
+const freeWords = 4096
+/** Estimate: a batch of this length is likely to be followed by more. */
+const longBatch = 256
 
 /** Limit: small tables that a thread keeps for later statements, for each width up to the second. Each takes about 2 KiB a column. */
 const [maxSpareTables, maxSpareWidth] = [8, 4]
@@ -32,9 +36,13 @@ export class KeyTable {
   /** A number + 1 in each used slot. At most half are used. */
   #slots = new Int32Array(2 * maxKeptKeys)
   #shift = Math.clz32(2 * maxKeptKeys - 1)
-  /** After `seal`, for the integers of one key column from `#least` on: a number + 1 for each, or else a bit. */
-  #direct = noIntegers
+  /** The keys that are in the slots. Single keys that ascend are numbered without them. */
+  #hashed = 0
+  /** Set by `seal`, until a long batch pays for the arrays below. */
+  #isAddressable = false
+  /** For the integers of one key column from `#least` on: a bit for each, and if they are dense a number + 1. */
   #bitmap = noIntegers
+  #direct = noIntegers
   #least = 0
   #sealedColumn = 0
 
@@ -53,8 +61,10 @@ export class KeyTable {
 
   release(): void {
     const tables = (spare[this.#width] ??= [])
-    if (this.#slots.length > 2 * maxKeptKeys || this.#width > maxSpareWidth || tables.length === maxSpareTables) return
-    this.count = this.#sealedColumn = 0
+    if (this.#keys.length > maxKeptKeys * this.#width || this.#slots.length > 2 * maxKeptKeys) return
+    if (this.#width > maxSpareWidth || tables.length === maxSpareTables) return
+    this.count = this.#hashed = this.#sealedColumn = 0
+    this.#isAddressable = false
     this.#slots.fill(0)
     this.#direct = this.#bitmap = noIntegers
     for (const column of this.#columns) column.clear()
@@ -81,10 +91,27 @@ export class KeyTable {
     }
     this.#encode(keys, types, true, arena)
     this.#keys = withRoom(this.#keys, (this.count + count) * this.#width)
-    if (2 * (this.count + count) > this.#slots.length) this.#grow(this.count + count)
     const out = arena.integers()
+    if (this.#hashed === 0 && this.#width === 1 && this.#appendAscending(count, out)) return out
+    this.#hashAll(count)
     this.#search(count, out, true)
     return out
+  }
+
+  /** Numbers the codes, unless one is below its predecessor. A table that is read in key order then needs no hashing. */
+  #appendAscending(count: number, out: Int32Array): boolean {
+    const [keys, own] = [this.#keys, codes]
+    let last = this.count - 1
+    let before = last < 0 ? Number.NEGATIVE_INFINITY : keys[last]
+    for (let i = 0; i < count; i++) {
+      const code = own[i]
+      if (code < before) return false
+      last += +(code > before)
+      keys[last] = before = code
+      out[i] = last
+    }
+    this.count = last + 1
+    return true
   }
 
   /** Returns each row's number, or -1. */
@@ -94,30 +121,40 @@ export class KeyTable {
     if (combined !== undefined)
       return takeIntegers(this.find(combined.keys, types, combined.keys[0].count, arena), combined.codes, count, arena)
     const out = arena.integers()
-    const sealed = keys[this.#sealedColumn]
-    if (this.#direct.length + this.#bitmap.length === 0 || sealed.kind !== 'number' || sealed.nulls !== undefined) {
+    const numbers = this.#addressed(keys)
+    if (numbers !== undefined && this.#direct.length > 0) this.#findDirectly(numbers, count, out)
+    else {
+      this.#hashAll(0)
       this.#encode(keys, types, false, arena)
       this.#search(count, out, false)
-    } else if (this.#direct.length > 0) this.#findDirectly(sealed.numbers, count, out)
-    else {
-      const [rows, numbers] = [arena.integers(), arena.integers()]
-      const found = this.#candidates(sealed.numbers, count, rows)
-      if (found > 0)
-        this.#encode(
-          keys.map((key) => key.take(rows, found, arena)),
-          types,
-          false,
-          arena,
-        )
-      this.#search(found, numbers, false)
-      out.fill(-1, 0, count)
-      for (let i = 0; i < found; i++) out[rows[i]] = numbers[i]
     }
     return out
   }
 
+  /** Writes the rows whose keys the bitmap does not rule out, and returns their count. Returns -1 without a bitmap. */
+  candidates(keys: readonly Vector[], rows: Int32Array): number {
+    const numbers = this.#width === 0 ? undefined : this.#addressed(keys)
+    if (numbers === undefined) return -1
+    const [bitmap, least, { count }] = [this.#bitmap, this.#least, keys[0]]
+    let found = 0
+    for (let i = 0; i < count; i++) {
+      const at = (numbers[i] - least) | 0
+      rows[found] = i
+      if (at >>> 5 < bitmap.length) found += (bitmap[at >>> 5] >>> at) & 1
+    }
+    return found
+  }
+
+  /** Returns the integers of the column that the bitmap is for. */
+  #addressed(keys: readonly Vector[]): Float64Array | undefined {
+    if (this.#isAddressable && (keys[0].count >= longBatch || this.count > maxKeptKeys)) this.#address()
+    const { kind, nulls, numbers } = keys[this.#sealedColumn]
+    return this.#bitmap.length > 0 && kind === 'number' && nulls === undefined ? numbers : undefined
+  }
+
   /** As `find`, for one row. */
   findOne(values: readonly Value[], types: readonly Type[]): number {
+    this.#hashAll(0)
     for (let k = 0; k < values.length; k++) codes[k] = this.#columns[k].codeOf(values[k], types[k], false)
     return this.#width === 0 ? this.count - 1 : this.#slots[this.#slotOf(0)] - 1
   }
@@ -129,8 +166,12 @@ export class KeyTable {
 
   /** Speeds up `find` once all keys are there. */
   seal(): void {
-    if (this.count <= maxKeptKeys) return
-    const [keys, width, room] = [this.#keys, this.#width, maxWordsPerKey * this.count]
+    this.#isAddressable = this.#width > 0
+  }
+
+  #address(): void {
+    this.#isAddressable = false
+    const [keys, width, room] = [this.#keys, this.#width, maxWordsPerKey * this.count + freeWords]
     // Of several columns, the one whose values lie furthest apart is likely to reject most.
     let range = width === 1 ? 0 : this.count
     let isSealed = false
@@ -145,13 +186,13 @@ export class KeyTable {
     if (!isSealed) return
     const isDirect = width === 1 && range <= room
     if (isDirect) this.#direct = new Int32Array(range)
-    else this.#bitmap = new Int32Array(Math.ceil(range / 32))
+    this.#bitmap = new Int32Array(Math.ceil(range / 32))
     for (let n = 0; n < this.count; n++) {
       const code = keys[n * width + this.#sealedColumn]
       const at = code - this.#least
       if (code === nullCode) continue
       if (isDirect) this.#direct[at] = n + 1
-      else this.#bitmap[at >> 5] |= 1 << at
+      this.#bitmap[at >> 5] |= 1 << at
     }
   }
 
@@ -180,18 +221,6 @@ export class KeyTable {
     }
   }
 
-  /** Writes the rows that the bitmap does not rule out, and returns their count. */
-  #candidates(numbers: Float64Array, count: number, rows: Int32Array): number {
-    const [bitmap, least] = [this.#bitmap, this.#least]
-    let found = 0
-    for (let i = 0; i < count; i++) {
-      const at = (numbers[i] - least) | 0
-      rows[found] = i
-      if (at >>> 5 < bitmap.length) found += (bitmap[at >>> 5] >>> at) & 1
-    }
-    return found
-  }
-
   #search(count: number, out: Int32Array, adds: boolean): void {
     const width = this.#width
     const [keys, slots, own, shift] = [this.#keys, this.#slots, codes, this.#shift]
@@ -217,7 +246,7 @@ export class KeyTable {
       }
       out[i] = number
     }
-    this.count = size
+    this.count = this.#hashed = size
   }
 
   /** Returns the slot of the key that begins at `codes[from]`, or the free one that it would take. */
@@ -235,15 +264,23 @@ export class KeyTable {
     }
   }
 
-  #grow(count: number): void {
-    this.#shift = Math.clz32((count < 1 << 16 ? 4 : 2) * count - 1)
-    const slots = (this.#slots = new Int32Array(2 ** (32 - this.#shift)))
+  /** Puts all keys into the slots, and leaves free ones for `more`. */
+  #hashAll(more: number): void {
+    const count = this.count + more
+    if (2 * count > this.#slots.length) {
+      this.#shift = Math.clz32((count < 1 << 16 ? 4 : 2) * count - 1)
+      this.#slots = new Int32Array(2 ** (32 - this.#shift))
+      this.#hashed = 0
+    }
+    if (this.#hashed === this.count) return
+    const slots = this.#slots
     const own = new Int32Array(this.#keys.buffer)
     for (let n = 0; n < this.count; n++) {
       let at = hashOf(this.#keys, own, n * this.#width, this.#width) >>> this.#shift
       while (slots[at] !== 0) at = (at + 1) & (slots.length - 1)
       slots[at] = n + 1
     }
+    this.#hashed = this.count
   }
 }
 

@@ -7,7 +7,7 @@ import {
   readCoefficient,
   readFixed,
 } from '../../../encoding/index.ts'
-import type { EntryBatch, NumberColumn, Slab, StringColumn } from '../../../storage/index.ts'
+import type { EntryBatch, Slab, StringColumn } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import { numericTypmod } from '../../types/number/numeric-type.ts'
 import { numericOid } from '../../types/oids.ts'
@@ -16,14 +16,20 @@ import { valueInCell } from '../scan/decoder.ts'
 import type { TableAccess } from '../tables.ts'
 import type { Arena } from './arena.ts'
 import { Batch } from './batch.ts'
+import { blockNumbers, keepWithin } from './block-numbers.ts'
 import { codedVector, constantVector, newValues, numberVector, takeIntegers, Vector, valueVector } from './vector.ts'
 
 /** The register under which a batch has each row's position among the entries. */
 export const entryPosition = -1
 
+/** Estimate: fewer rows are gathered faster than they are copied by a native call. */
+const minAdjacentRows = 64
+
 export interface StoredRows {
   readonly access: TableAccess
   readonly entries: EntryBatch
+  /** Whether the entries are in the order of their keys. */
+  readonly isInKeyOrder?: boolean
   /** Returns the attribute number of a register, 0 for a pseudo column, or undefined if the scan does not set it. */
   columnOf(register: number): number | undefined
   /** Returns a pseudo column of an entry. */
@@ -51,7 +57,22 @@ export class StoredBatch extends Batch {
   }
 
   override narrow(rows: Int32Array, count: number, arena: Arena): StoredBatch {
-    return new StoredBatch(this.#source, takeIntegers(this.rows, rows, count, arena), count, arena, false)
+    const isWhole = this.#isDistinct && this.rows[this.count - 1] === this.count - 1
+    return new StoredBatch(
+      this.#source,
+      isWhole ? rows : takeIntegers(this.rows, rows, count, arena),
+      count,
+      arena,
+      false,
+    )
+  }
+
+  /** Whether the rows [from, to) of one column block are neighbours there, and among the entries. */
+  #areAdjacent(from: number, to: number): boolean {
+    const last = to - 1 - from
+    const [places, rows] = [this.#places!, this.rows]
+    if (last < minAdjacentRows || !this.#isDistinct || !this.#source.isInKeyOrder) return false
+    return places[to - 1] - places[from] === last && rows[to - 1] - rows[from] === last
   }
 
   #locate(): Int32Array {
@@ -108,7 +129,7 @@ export class StoredBatch extends Batch {
       const stored = position < 0 ? undefined : slab.columns.column(position)
       if (!stored?.isNumbers || stored.scale !== scale) return undefined
       if (stored.max >= low && stored.min <= high && low <= high)
-        count = keepWithin(stored, low, high, places, rows, from, to, kept, count)
+        count = keepWithin(stored, low, high, places, rows, from, to, this.#areAdjacent(from, to), kept, count)
     }
     return count === this.count ? this : new StoredBatch(this.#source, kept, count, arena, this.#isDistinct)
   }
@@ -149,7 +170,7 @@ export class StoredBatch extends Batch {
       }
       const stored = slab.columns.column(position)
       if (!stored.isNumbers || (kind === 'bytes' && !takeScale(out, stored.scale))) return undefined
-      blockNumbers(stored, places, from, to, out.numbers)
+      blockNumbers(stored, places, from, to, this.#areAdjacent(from, to), out.numbers)
       if (kind !== 'bytes' && (stored.scale > 0 || kind === 'f32')) unscale(out.numbers, from, to, stored.scale, kind)
       if (stored.nulls !== undefined) copyNulls(stored.nulls, places, from, to, nullsOf(out, arena))
     }
@@ -264,56 +285,6 @@ function nullsOf(vector: Vector, arena: Arena): Uint8Array {
 function takeScale(vector: Vector, scale: number): boolean {
   if (vector.scale < 0) vector.scale = scale
   return vector.scale === scale
-}
-
-/** Each width has a loop of its own, so that V8 sees one kind of array in it. */
-function blockNumbers(column: NumberColumn, places: Int32Array, from: number, to: number, out: Float64Array): void {
-  const { values, base } = column
-  if (values === undefined) out.fill(base, from, to)
-  else if (values instanceof Uint8Array) for (let i = from; i < to; i++) out[i] = base + values[places[i]]
-  else if (values instanceof Uint16Array) for (let i = from; i < to; i++) out[i] = base + values[places[i]]
-  else if (values instanceof Uint32Array) for (let i = from; i < to; i++) out[i] = base + values[places[i]]
-  // Adding 0 would lose a negative zero.
-  else if (base === 0) for (let i = from; i < to; i++) out[i] = values[places[i]]
-  else for (let i = from; i < to; i++) out[i] = base + values[places[i]]
-}
-
-/** Appends the rows that lie within the bounds to `kept`, and returns its new count. */
-function keepWithin(
-  { values, nulls, base, min, max }: NumberColumn,
-  low: number,
-  high: number,
-  places: Int32Array,
-  rows: Int32Array,
-  from: number,
-  to: number,
-  kept: Int32Array,
-  count: number,
-): number {
-  const least = Math.max(low, min) - base
-  const most = Math.min(high, max) - base
-  const width = (most - least) | 0
-  let n = count
-  if (nulls !== undefined || values instanceof Float64Array || values instanceof Uint32Array) {
-    for (let i = from; i < to; i++) {
-      const value = values === undefined ? 0 : values[places[i]]
-      kept[n] = rows[i]
-      n += +(value >= least) & +(value <= most) & (nulls === undefined ? 1 : 1 - nulls[places[i]])
-    }
-  } else if (values === undefined || (min >= low && max <= high)) for (let i = from; i < to; i++) kept[n++] = rows[i]
-  else if (values instanceof Uint8Array)
-    for (let i = from, first = least | 0; i < to; i++) {
-      const offset = values[places[i]] - first
-      kept[n] = rows[i]
-      n += ~(offset | (width - offset)) >>> 31
-    }
-  else
-    for (let i = from, first = least | 0; i < to; i++) {
-      const offset = values[places[i]] - first
-      kept[n] = rows[i]
-      n += ~(offset | (width - offset)) >>> 31
-    }
-  return n
 }
 
 function unscale(numbers: Float64Array, from: number, to: number, scale: number, kind: ColumnKind): void {

@@ -15,7 +15,7 @@ import type { FunctionCode, FunctionMaker } from '../function.ts'
 export type TextTest = (text: string) => boolean
 
 /** Compiles a LIKE pattern with backslash as its escape. */
-function compileLike(pattern: string): TextTest {
+export function compileLike(pattern: string): TextTest {
   if (!/[%_\\]/.test(pattern)) return (text) => text === pattern
   if (!/[_\\]/.test(pattern)) {
     const body = pattern.replace(/^%+|(?<!%)%+$/g, '')

@@ -1,8 +1,9 @@
-/** Rules for HAVING, WINDOW and ORDER BY. */
+/** Rules for GROUP BY, HAVING, WINDOW and ORDER BY. */
 import { contains } from '../../bind/function-call.ts'
 import { conjuncts, sameExpr, someChild, usesLevel } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
-import type { Expr, Query } from '../../query.ts'
+import type { Expr, Query, Var } from '../../query.ts'
+import { aggregateParts } from '../clauses/aggregate-plan.ts'
 import { groupingKey } from '../clauses/gapfill-plan.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { acts } from '../expressions/volatility.ts'
@@ -31,6 +32,26 @@ export function moveHavingToWhere(scope: PlanScope, query: Query): Query | undef
   if (moved.length === 0 || (groupingSets !== undefined && !moved.every((part) => usesLevel(part, 0)))) return undefined
   const rest = parts.filter((part) => !moved.includes(part))
   return { ...query, where: conjunction([...conjuncts(query.where), ...moved]), having: conjunction(rest) }
+}
+
+/** `GROUP BY id, name` becomes `GROUP BY id` if that is the primary key, so that a group is found by fewer values. */
+export function dropDependentGroupKeys(scope: PlanScope, query: Query): Query | undefined {
+  const { groupBy, groupingSets, hasSrf } = query
+  // GROUPING() and gap filling refer to the keys as they were written.
+  if (groupBy.length < 2 || groupingSets !== undefined || hasSrf || groupBy.some((key) => groupingKey(key) !== key))
+    return undefined
+  const { catalog } = scope.builder.context.names
+  const columns = groupBy.filter((key): key is Var => key.kind === 'var' && key.up === 0 && key.column > 0)
+  const dependent: Expr[] = columns.filter(({ entry: index, column }) => {
+    const entry = query.entries[index]
+    const table = entry.kind === 'relation' ? catalog.relation(entry.relation) : undefined
+    if (table === undefined || table.heirs !== undefined) return false
+    const primary = table.indexes.map((oid) => catalog.relationOf(oid).index!).find((info) => info.primary)
+    const key = primary?.unique && !primary.build ? primary.columns.map((part) => part.column) : [column]
+    return !key.includes(column) && key.every((n) => columns.some((v) => v.entry === index && v.column === n))
+  })
+  if (dependent.length === 0 || aggregateParts(query).groupings.length > 0) return undefined
+  return { ...query, groupBy: groupBy.filter((key) => !dependent.includes(key)) }
 }
 
 /** Windows whose functions nobody reads would keep a subquery from being merged into its parent. */

@@ -8,7 +8,13 @@
  */
 import type { FromNode, Query } from '../../query.ts'
 import type { PlanScope } from '../scope.ts'
-import { dropUnusedWindows, moveHavingToWhere, simplifyPartitionKeys, simplifySortKeys } from './clauses.ts'
+import {
+  dropDependentGroupKeys,
+  dropUnusedWindows,
+  moveHavingToWhere,
+  simplifyPartitionKeys,
+  simplifySortKeys,
+} from './clauses.ts'
 import { normalCondition } from './conditions.ts'
 import { minMaxByOrder } from './min-max.ts'
 import { reduceOuterJoins, removeUnusedJoins } from './outer-joins.ts'
@@ -19,6 +25,7 @@ export const queryRules: readonly Rule<Query>[] = [
   normalizeConditions,
   inlineTableFunctions,
   moveHavingToWhere,
+  dropDependentGroupKeys,
   dropUnusedWindows,
   reduceOuterJoins,
   removeUnusedJoins,

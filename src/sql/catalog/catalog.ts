@@ -58,6 +58,7 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
   return kind === 'comment' || kind === 'setting' ? `${oid}.${sub}` : oid
 }
 
+const isAny: Test = () => true
 const isSystem: Test = (d) => d.oid < firstUserOid
 const isNondeterministic: Test = (d) => d.kind === 'collation' && d.nondeterministic === true
 
@@ -272,7 +273,7 @@ export class Catalog {
     return this.#tables.setting.values() as Iterable<SettingDescriptor>
   }
   extensions(): Iterable<ExtensionDescriptor> {
-    return this.#tables.extension.values() as Iterable<ExtensionDescriptor>
+    return this.#tables.extension.where(isAny) as Iterable<ExtensionDescriptor>
   }
   collations(): Iterable<CollationDescriptor> {
     return this.#tables.collation.values() as Iterable<CollationDescriptor>

@@ -96,6 +96,15 @@ export function factsOf(name: string): readonly Fact[] {
   return getOrInsert(cut, name, () => factsWith(name, ''))
 }
 
+const byOid = new Map<string, ReadonlyMap<number, Fact>>()
+
+/** Returns the row of a data file whose first column has the OID. */
+export function factOf(name: string, oid: number): Fact | undefined {
+  const index = (): Map<number, Fact> =>
+    new Map(factsOf(name).map((fact) => [Number(fact[files[name].columns[0]]), fact]))
+  return getOrInsert(byOid, name, index).get(oid)
+}
+
 /** Only the rows that hold a text somewhere: what a start needs of a large file. */
 export function factsWith(name: string, text: string): readonly Fact[] {
   const file = files[name]

@@ -48,7 +48,11 @@ export function publishedLeaves(catalog: Catalog, publication: PublicationDescri
   const isWhole = (table: RelationDescriptor): boolean =>
     publication.allTables || publication.schemas.some(({ schema }) => schema === table.schema)
   const out: PublishedLeaf[] = []
-  for (const leaf of catalog.relations()) {
+  const listsLeaves =
+    !publication.allTables &&
+    publication.schemas.length === 0 &&
+    publication.tables.every(({ table }) => catalog.relation(table)?.partitioning === undefined)
+  for (const leaf of listsLeaves ? catalog.mentioning('relation', entries.keys()) : catalog.relations()) {
     if (leaf.partitioning !== undefined || !isPublishable(leaf)) continue
     const top = [leaf, ...ancestorsOf(catalog, leaf)].findLast((table) => isWhole(table) || entries.has(table.oid))
     if (top === undefined) continue

@@ -19,8 +19,15 @@ export const searchClasses = { searchConfiguration: 3602, searchDictionary: 3600
 
 const builtins = { searchConfiguration: configurationNames, searchDictionary: dictionaryNames }
 
+const inverted = (oids: ReadonlyMap<string, number>): Map<number, string> =>
+  new Map(Array.from(oids, ([name, oid]) => [oid, name]))
+const builtinNames = {
+  searchConfiguration: inverted(builtins.searchConfiguration),
+  searchDictionary: inverted(builtins.searchDictionary),
+}
+
 export function searchObject(catalog: Catalog, kind: SearchKind, oid: number): SearchObject | undefined {
-  const name = [...builtins[kind]].find(([, id]) => id === oid)?.[0]
+  const name = builtinNames[kind].get(oid)
   const schema = schemaOfFact(catalog, oid)
   return name === undefined || schema === undefined ? catalog[kind](oid) : { kind, oid, name, schema }
 }

@@ -6,23 +6,19 @@
 import { DbError } from '../../base/index.ts'
 import {
   type Address,
+  addressOf,
   commonBits,
   formatAddress,
   formatHost,
   macBytes,
   macText,
   maskedBytes,
-  parseAddress,
   rightAddress,
   widenedMac,
 } from '../types/network.ts'
 import type { Value } from '../types/type.ts'
 import type { FunctionCode } from './function.ts'
 import { type Int8, toInt8 } from './number/integer.ts'
-
-function read(text: string): Address {
-  return parseAddress(text)!
-}
 
 /** A result of type inet: the mask is not shown when it is whole. */
 function inet(bytes: readonly number[], bits: number): string {
@@ -82,14 +78,14 @@ function difference(a: readonly number[], b: readonly number[]): Int8 {
 
 /** Returns the code of a function whose first argument is an address. */
 function ofAddress(code: (a: Address, other: Value) => Value): FunctionCode {
-  return (a: string, other: Value) => code(read(a), other)
+  return (a: string, other: Value) => code(addressOf(a), other)
 }
 
 const network = ofAddress(({ bytes, bits }) => cidr(maskedBytes(bytes, bits), bits))
 
 function bitwise(name: string, operation: (a: number, b: number) => number): FunctionCode {
   return (left: string, right: string) => {
-    const a = read(left)
+    const a = addressOf(left)
     const b = rightAddress(right)
     if (a.bytes.length !== b.bytes.length) {
       throw new DbError('invalid_parameter_value', `cannot ${name} inet values of different sizes`)
@@ -102,7 +98,7 @@ function bitwise(name: string, operation: (a: number, b: number) => number): Fun
 }
 
 function merge(left: string, right: string): string {
-  const a = read(left)
+  const a = addressOf(left)
   const b = rightAddress(right)
   if (a.bytes.length !== b.bytes.length) {
     throw new DbError('invalid_parameter_value', 'cannot merge addresses from different families')
@@ -113,7 +109,7 @@ function merge(left: string, right: string): string {
 
 /** 10.1.0.0/16 as 10.1/16: octets that the mask leaves out are not written. */
 function abbreviateCidr(text: string): string {
-  const { bytes, bits } = read(text)
+  const { bytes, bits } = addressOf(text)
   if (bytes.length !== 4) return text.replace(/(?<=[0-9a-f])::(?=\/)/, '')
   const kept = Math.max(Math.ceil(bits / 8), 1)
   return `${bytes.slice(0, kept).join('.')}/${bits}`
@@ -150,7 +146,7 @@ export const networkCode: Record<string, FunctionCode> = {
   network_show: ofAddress(({ bytes, bits }) => cidr(bytes, bits)),
   network_host: (a: string) => (a.includes('/') ? a.slice(0, a.indexOf('/')) : a),
   network_family: (a: string) => (a.includes(':') ? 6 : 4),
-  network_masklen: (a: string) => read(a).bits,
+  network_masklen: (a: string) => addressOf(a).bits,
   network_network: network,
   network_broadcast: ofAddress(({ bytes, bits }) => inet(maskedBytes(bytes, bits, true), bits)),
   network_netmask: ofAddress(({ bytes, bits }) =>
@@ -170,11 +166,11 @@ export const networkCode: Record<string, FunctionCode> = {
       ),
     ),
   ),
-  network_sub: (a: string, b: string) => within(read(a), rightAddress(b), true),
-  network_subeq: (a: string, b: string) => within(read(a), rightAddress(b), false),
-  network_sup: (a: string, b: string) => within(rightAddress(b), read(a), true),
-  network_supeq: (a: string, b: string) => within(rightAddress(b), read(a), false),
-  network_overlap: (a: string, b: string) => overlaps(read(a), rightAddress(b)),
+  network_sub: (a: string, b: string) => within(addressOf(a), rightAddress(b), true),
+  network_subeq: (a: string, b: string) => within(addressOf(a), rightAddress(b), false),
+  network_sup: (a: string, b: string) => within(rightAddress(b), addressOf(a), true),
+  network_supeq: (a: string, b: string) => within(rightAddress(b), addressOf(a), false),
+  network_overlap: (a: string, b: string) => overlaps(addressOf(a), rightAddress(b)),
   inet_same_family: (a: string, b: string) => a.includes(':') === b.includes(':'),
   inet_merge: merge,
   inet_abbrev: (a: string) => a,
@@ -197,11 +193,11 @@ export const networkCode: Record<string, FunctionCode> = {
   inetmi_int8(a: string, by: Int8) {
     // PostgreSQL's negation overflows here, so its result is wrong.
     if (by === -(2n ** 63n)) throw outOfRange()
-    return offset(read(a), -by)
+    return offset(addressOf(a), -by)
   },
-  'int8pl_inet(int8,inet)': (by: Int8, a: string) => offset(read(a), by),
+  'int8pl_inet(int8,inet)': (by: Int8, a: string) => offset(addressOf(a), by),
   inetmi(left: string, right: string) {
-    const a = read(left)
+    const a = addressOf(left)
     const b = rightAddress(right)
     if (a.bytes.length !== b.bytes.length) {
       throw new DbError('invalid_parameter_value', 'cannot subtract inet values of different sizes')

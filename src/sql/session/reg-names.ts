@@ -4,7 +4,7 @@ import { DbError } from '../../base/index.ts'
 import { candidatesNamed, functionRow, isOperatorVisible, operatorsNamed } from '../bind/calls.ts'
 import { type BindContext, ParameterTypes } from '../bind/context.ts'
 import { findType, formatType, quoteIdentifier, resolveTypeName } from '../bind/type-name.ts'
-import { caseRulesOf, collationName, collationNamed, defaultCollation } from '../catalog/collations.ts'
+import { caseRulesOf, collationName, collationNamed, defaultCollation, findCollation } from '../catalog/collations.ts'
 import { findRelation, relationVisible, schemaName, schemaNamed, schemaOfFunction } from '../catalog/names.ts'
 import { operatorRow, schemaOfOperator } from '../catalog/operators.ts'
 import { isSearchObjectVisible, searchObject, searchObjectNamed } from '../catalog/search-objects.ts'
@@ -40,7 +40,7 @@ export class RegNames implements CatalogNames {
     if (this.#session.reads !== undefined) this.#session.reads.readsCatalog = true
   }
 
-  lookup(kind: RegKind, text: string): number {
+  lookup(kind: RegKind, text: string, mayMiss = false): number {
     this.#recordRead()
     const { names } = this.#session
     switch (kind) {
@@ -51,24 +51,26 @@ export class RegNames implements CatalogNames {
           parts.length > 1 ? parts[parts.length - 2] : undefined,
           parts[parts.length - 1],
         )
-        if (relation === undefined) throw new DbError('undefined_table', `relation "${parts.join('.')}" does not exist`)
-        return relation.oid
+        if (relation !== undefined || mayMiss) return relation?.oid ?? 0
+        throw new DbError('undefined_table', `relation "${parts.join('.')}" does not exist`)
       }
       case 'regtype':
+        // The grammar has no other reading of a plain identifier.
+        if (mayMiss && quoteIdentifier(text) === text) return findType(this.#context, splitName(text)) ?? 0
         return typeOid(this.#context, text)
       case 'regnamespace': {
         const oid = schemaNamed(names, splitName(text)[0])
-        if (oid === undefined) throw new DbError('invalid_schema_name', `schema "${text}" does not exist`)
-        return oid
+        if (oid !== undefined || mayMiss) return oid ?? 0
+        throw new DbError('invalid_schema_name', `schema "${text}" does not exist`)
       }
       case 'regrole': {
         const role = names.catalog.roleNamed(splitName(text)[0])
-        if (role === undefined) throw new DbError('undefined_object', `role "${text}" does not exist`)
-        return role.oid
+        if (role !== undefined || mayMiss) return role?.oid ?? 0
+        throw new DbError('undefined_object', `role "${text}" does not exist`)
       }
       case 'regproc':
       case 'regprocedure':
-        return this.#function(kind, text)
+        return this.#function(kind, text, mayMiss)
       case 'regoper':
       case 'regoperator': {
         const [, name, operands] = /^([^(]*)(?:\((.*)\))?$/.exec(text) ?? [text, text]
@@ -76,22 +78,25 @@ export class RegNames implements CatalogNames {
         const found = operatorsNamed(this.#context, splitName(name)).find(
           (o) => types === undefined || (o.left === types[0] && o.right === types[1]),
         )
-        if (found === undefined) throw new DbError('undefined_function', `operator does not exist: ${text}`)
-        return found.oid
+        if (found !== undefined || mayMiss) return found?.oid ?? 0
+        throw new DbError('undefined_function', `operator does not exist: ${text}`)
       }
-      case 'regcollation':
-        return collationNamed(names.catalog, text.replace(/^pg_catalog\./, '').replaceAll('"', ''))
+      case 'regcollation': {
+        const name = text.replace(/^pg_catalog\./, '').replaceAll('"', '')
+        return mayMiss ? (findCollation(names.catalog, name) ?? 0) : collationNamed(names.catalog, name)
+      }
       case 'regconfig':
       case 'regdictionary':
         return searchObjectNamed(names, searchKinds[kind], splitName(text)).oid
     }
   }
 
-  #function(kind: RegKind, text: string): number {
+  #function(kind: RegKind, text: string, mayMiss: boolean): number {
     const open = text.indexOf('(')
     const parts = splitName(open < 0 ? text : text.slice(0, open))
     const found = candidatesNamed(this.#context, parts)
     if (kind === 'regproc') {
+      if (mayMiss && found.length !== 1) return 0
       if (found.length === 0) throw new DbError('undefined_function', `function "${text}" does not exist`)
       if (found.length > 1) throw new DbError('ambiguous_function', `more than one function named "${text}"`)
       return found[0].oid
@@ -99,8 +104,8 @@ export class RegNames implements CatalogNames {
     const inside = open < 0 ? '' : text.slice(open + 1, text.lastIndexOf(')'))
     const types = inside.trim() === '' ? [] : inside.split(',').map((t) => typeOid(this.#context, t.trim()))
     const exact = found.find((f) => f.args.length === types.length && f.args.every((a, i) => a === types[i]))
-    if (exact === undefined) throw new DbError('undefined_function', `function "${text}" does not exist`)
-    return exact.oid
+    if (exact !== undefined || mayMiss) return exact?.oid ?? 0
+    throw new DbError('undefined_function', `function "${text}" does not exist`)
   }
 
   display(kind: RegKind, oid: number, output?: TypeContext): string {
@@ -196,6 +201,7 @@ export function typeWritten(context: BindContext, text: string): { type: number;
 
 /** a.b."C d" as its parts; unquoted ones in lower case. */
 export function splitName(text: string): string[] {
+  if (!/[".]/.test(text)) return [truncateName(text.trim().toLowerCase())]
   const out: string[] = []
   for (const m of text.matchAll(/\s*(?:"((?:[^"]|"")*)"|([^".]+))\s*(?:\.|$)/g)) {
     out.push(m[1] !== undefined ? m[1].replaceAll('""', '"') : m[2].trim().toLowerCase())

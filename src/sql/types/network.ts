@@ -11,8 +11,8 @@
 import { DbError } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
 import { lastParsed } from '../regexp/parse-cache.ts'
-import { BaseType, invalidSyntax, shortData, type TypeFacts, writeInteger } from './base-type.ts'
-import { scratch, takeText } from './scratch.ts'
+import { BaseType, invalidSyntax, shortData, type TypeFacts } from './base-type.ts'
+import { decodeLatin1 } from './string/code-points.ts'
 import type { TypeContext } from './type.ts'
 
 /** An address taken apart: 4 or 16 bytes and how many bits are the network. */
@@ -93,8 +93,27 @@ export function parseAddress(text: string, cidr = false): Address | undefined {
   return bits <= bytes.length * 8 ? { bytes, bits: bits | 0 } : undefined
 }
 
+/** Takes a value apart. Its text is canonical, so IPv4 needs one pass and no checks. */
+export function addressOf(value: string): Address {
+  let word = 0
+  let number = 0
+  let hasMask = false
+  for (let at = 0; at < value.length; at++) {
+    const code = value.charCodeAt(at)
+    if (code > 0x39) return parseAddress(value)!
+    if (code >= 0x30) number = number * 10 + code - 0x30
+    else {
+      word = (word << 8) | number
+      number = 0
+      hasMask = code === 0x2f
+    }
+  }
+  if (!hasMask) word = (word << 8) | number
+  return { bytes: [word >>> 24, (word >> 16) & 0xff, (word >> 8) & 0xff, word & 0xff], bits: hasMask ? number : 32 }
+}
+
 /** Parses an operator's right operand, which is usually a constant. */
-export const rightAddress = lastParsed((text): Address => parseAddress(text)!)
+export const rightAddress = lastParsed(addressOf)
 
 /** The classful mask of an abbreviated IPv4 network. */
 function classBits(bytes: readonly number[], parts: number): number {
@@ -106,15 +125,29 @@ function classBits(bytes: readonly number[], parts: number): number {
 
 const hexCodes = Buffer.from('0123456789abcdef')
 
-function writeFour(bytes: ArrayLike<number>, start: number, out: ByteWriter): void {
-  for (let i = 0; i < 4; i++) {
-    if (i > 0) out.u8(0x2e)
-    writeInteger(bytes[start + i], out)
+/** The text that is being written. */
+const digits = Buffer.allocUnsafeSlow(128)
+
+/** Like the other writers here, it puts text into `digits` and returns its end. */
+function writeDecimal(value: number, from: number): number {
+  let at = from
+  if (value >= 100) digits[at++] = 0x30 + ((value / 100) | 0)
+  if (value >= 10) digits[at++] = 0x30 + (((value / 10) | 0) % 10)
+  digits[at] = 0x30 + (value % 10)
+  return at + 1
+}
+
+function writeFour(bytes: ArrayLike<number>, start: number, from: number): number {
+  let at = writeDecimal(bytes[start], from)
+  for (let i = 1; i < 4; i++) {
+    digits[at] = 0x2e
+    at = writeDecimal(bytes[start + i], at + 1)
   }
+  return at
 }
 
 /** The first longest run of two or more zero groups becomes "::" (RFC 5952). */
-function writeSix(bytes: ArrayLike<number>, start: number, out: ByteWriter): void {
+function writeSix(bytes: ArrayLike<number>, start: number): number {
   const word = (i: number): number => (bytes[start + 2 * i] << 8) | bytes[start + 2 * i + 1]
   let gap = -1
   let gapLength = 1
@@ -124,31 +157,31 @@ function writeSix(bytes: ArrayLike<number>, start: number, out: ByteWriter): voi
     gap = i + 1 - run
     gapLength = run
   }
+  let at = 0
   const endsInFour = gap === 0 && (gapLength === 6 || (gapLength === 5 && word(5) === 0xffff))
   for (let i = 0; i < 8; i++) {
     if (i === gap) {
-      out.u8(0x3a)
+      digits[at++] = 0x3a
       i += gapLength - 1
-      if (i === 7) out.u8(0x3a)
+      if (i === 7) digits[at++] = 0x3a
       continue
     }
-    if (i > 0) out.u8(0x3a)
-    if (i === 6 && endsInFour) return writeFour(bytes, start + 12, out)
+    if (i > 0) digits[at++] = 0x3a
+    if (i === 6 && endsInFour) return writeFour(bytes, start + 12, at)
     const group = word(i)
     for (let shift = 12; shift >= 0; shift -= 4)
-      if (shift === 0 || group >> shift !== 0) out.u8(hexCodes[(group >> shift) & 15])
+      if (shift === 0 || group >> shift !== 0) digits[at++] = hexCodes[(group >> shift) & 15]
   }
+  return at
 }
 
 function addressText(bytes: ArrayLike<number>, start: number, size: number, bits: number, alwaysMask: boolean): string {
-  const out = scratch()
-  if (size === 4) writeFour(bytes, start, out)
-  else writeSix(bytes, start, out)
+  let end = size === 4 ? writeFour(bytes, start, 0) : writeSix(bytes, start)
   if (alwaysMask || bits < size * 8) {
-    out.u8(0x2f)
-    writeInteger(bits, out)
+    digits[end] = 0x2f
+    end = writeDecimal(bits, end + 1)
   }
-  return takeText(out)
+  return decodeLatin1(digits, 0, end)
 }
 
 /** The address without mask. */
@@ -209,7 +242,7 @@ export class InetType extends BaseType {
 
   /** family (2 or 3) │ bits │ is cidr │ number of bytes │ bytes */
   encode(value: string, out: ByteWriter): void {
-    const { bytes, bits } = parseAddress(value)!
+    const { bytes, bits } = addressOf(value)
     out.u8(bytes.length === 4 ? 2 : 3)
     out.u8(bits)
     out.u8(this.#cidr ? 1 : 0)
@@ -229,11 +262,11 @@ export class InetType extends BaseType {
   }
 
   override compare(a: string, b: string): number {
-    return compareAddresses(parseAddress(a)!, rightAddress(b))
+    return compareAddresses(addressOf(a), rightAddress(b))
   }
 
   override encodeKey(value: string, out: ByteWriter): void {
-    const { bytes, bits } = parseAddress(value)!
+    const { bytes, bits } = addressOf(value)
     out.u8(bytes.length)
     for (const byte of maskedBytes(bytes, bits)) out.u8(byte)
     out.u8(bits)
@@ -270,12 +303,12 @@ export function macBytes(text: string): number[] {
 }
 
 export function macText(bytes: ArrayLike<number>, start = 0, end = bytes.length): string {
-  const out = scratch()
-  for (let i = start; i < end; i++) {
-    if (i > start) out.u8(0x3a)
-    out.u16((hexCodes[(bytes[i] >> 4) & 15] << 8) | hexCodes[bytes[i] & 15])
+  for (let i = start, at = 0; i < end; i++) {
+    digits[at++] = hexCodes[(bytes[i] >> 4) & 15]
+    digits[at++] = hexCodes[bytes[i] & 15]
+    digits[at++] = 0x3a
   }
-  return takeText(out)
+  return decodeLatin1(digits, 0, 3 * (end - start) - 1)
 }
 
 export const widenedMac = (text: string): string => `${text.slice(0, 8)}:ff:fe:${text.slice(9)}`

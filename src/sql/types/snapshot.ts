@@ -2,26 +2,41 @@
 
 import { DbError, getU32 } from '../../base/index.ts'
 import type { ByteWriter } from '../../encoding/index.ts'
+import { canonical, writeI64 } from './base-type.ts'
 import { OpaqueType } from './catalog-types.ts'
 import type { TypeContext } from './type.ts'
 
-/** Invariant: xmin <= each open id < xmax. */
+type Id = number | bigint
+
+/** Invariant: xmin <= each open id < xmax. Ids are numbers where that is exact. */
 export interface IdSnapshot {
-  readonly xmin: bigint
-  readonly xmax: bigint
-  readonly open: readonly bigint[]
+  readonly xmin: Id
+  readonly xmax: Id
+  readonly open: readonly Id[]
 }
 
+const idLimit = 2n ** 64n
+
 export function parseSnapshot(text: string): IdSnapshot {
+  let at = 0
+  const id = (): Id => {
+    const start = at
+    let value = 0
+    for (; at < text.length && text[at] !== ':' && text[at] !== ','; at++)
+      value = 10 * value + text.charCodeAt(at) - 0x30
+    return at++ - start <= 15 ? value : canonical(BigInt(text.slice(start, at - 1)))
+  }
   if (/^\d{1,20}:\d{1,20}:(\d{1,20}(,|$))*$/.test(text)) {
-    const [xmin, xmax, ...open] = text.match(/\d+/g)!.map(BigInt)
-    if (
-      xmin > 0n &&
-      xmin <= xmax &&
-      xmax < 2n ** 64n &&
-      open.every((id, i) => id >= (open[i - 1] ?? xmin) && id < xmax)
-    )
-      return { xmin, xmax, open: [...new Set(open)] }
+    const xmin = id()
+    const xmax = id()
+    const open: Id[] = []
+    let isValid = xmin > 0 && xmin <= xmax && (typeof xmax === 'number' || xmax < idLimit)
+    for (let last = xmin; isValid && at < text.length; ) {
+      const next = id()
+      isValid = next >= last && next < xmax
+      if (open.length === 0 || next !== last) open.push((last = next))
+    }
+    if (isValid) return { xmin, xmax, open }
   }
   throw new DbError('invalid_text_representation', `invalid input syntax for type pg_snapshot: "${text}"`)
 }
@@ -37,7 +52,7 @@ export class SnapshotType extends OpaqueType {
     if (!isSent) return super.encode(value, out)
     const { xmin, xmax, open } = parseSnapshot(value)
     out.u32(open.length)
-    for (const id of [xmin, xmax, ...open]) out.raw(Buffer.from(id.toString(16).padStart(16, '0'), 'hex'))
+    for (const id of [xmin, xmax, ...open]) writeI64(typeof id === 'number' ? id : BigInt.asIntN(64, id), out)
   }
 
   override decode(bytes: Uint8Array, start: number, end: number, context?: TypeContext): string {

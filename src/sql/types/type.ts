@@ -82,7 +82,8 @@ export interface TypeContext {
 
 /** What the reg* types ask of the catalog. `lookup` raises undefined_table and the like; `display` quotes and qualifies. */
 export interface CatalogNames {
-  lookup(kind: RegKind, text: string): number
+  /** @param mayMiss allows it to return 0 instead of building the error for an unknown name */
+  lookup(kind: RegKind, text: string, mayMiss?: boolean): number
   /** @param context given for a value's output, which follows its settings */
   display(kind: RegKind, oid: number, context?: TypeContext): string
   searchObjects?(): SearchObjects

@@ -1,6 +1,7 @@
 /** PostgreSQL's statistics of tables, indexes, databases and the archiver, summed over all nodes. Other counters are NULL. */
 import { DbError } from '../../../base/index.ts'
 import { type DatabaseUsage, UsageCounters } from '../../../monitoring/usage-counters.ts'
+import type { DatabaseDescriptor } from '../../../sql/catalog/descriptors.ts'
 import { storageSpan } from '../../../sql/execute/tables.ts'
 import type { CallContext, DdlContext } from '../../../sql/session/contexts.ts'
 import { sessionFunction } from '../../../sql/system/functions/session-functions.ts'
@@ -94,21 +95,22 @@ function* indexes(session: DdlContext): Iterable<Cells> {
   }
 }
 
+function databaseCells(session: CallContext, { oid, name }: DatabaseDescriptor): Cells {
+  const own = collect(session, usage, null).map(([, list]) => list.find((one) => one.oid === oid))
+  return {
+    datid: oid,
+    datname: name,
+    numbackends: sum(own, (one) => one?.backends ?? 0),
+    xact_commit: sum(own, (one) => one?.commits ?? 0),
+    xact_rollback: sum(own, (one) => one?.rollbacks ?? 0),
+    deadlocks: sum(own, (one) => one?.deadlocks ?? 0),
+    sessions: sum(own, (one) => one?.sessions ?? 0),
+    stats_reset: timestampOf(Math.max(0, ...own.map((one) => one?.resetMicros ?? 0))),
+  }
+}
+
 function databases(session: CallContext): Cells[] {
-  const all = collect(session, usage, null).flatMap(([, list]) => list)
-  return Array.from(session.catalog.databases(), ({ oid, name }) => {
-    const own = all.filter((one) => one.oid === oid)
-    return {
-      datid: oid,
-      datname: name,
-      numbackends: sum(own, (one) => one.backends),
-      xact_commit: sum(own, (one) => one.commits),
-      xact_rollback: sum(own, (one) => one.rollbacks),
-      deadlocks: sum(own, (one) => one.deadlocks),
-      sessions: sum(own, (one) => one.sessions),
-      stats_reset: timestampOf(Math.max(0, ...own.map((one) => one.resetMicros))),
-    }
-  })
+  return Array.from(session.catalog.databases(), (database) => databaseCells(session, database))
 }
 
 function archiver(session: CallContext): Cells[] {
@@ -142,10 +144,10 @@ export function defineUsageViews(): void {
     stat_reset_time: 'stats_reset',
   }
   for (const [name, column] of Object.entries(columns))
-    sessionFunction(
-      `pg_stat_get_db_${name}`,
-      (session, oid: number) => databases(session).find(({ datid }) => datid === oid)?.[column] ?? null,
-    )
+    sessionFunction(`pg_stat_get_db_${name}`, (session, oid: number) => {
+      const database = session.catalog.database(oid)
+      return (database && databaseCells(session, database)[column]) ?? null
+    })
   sessionFunction('pg_stat_reset', (session) => resetCounters(session))
   sessionFunction('pg_stat_reset_single_table_counters', resetCounters)
 }

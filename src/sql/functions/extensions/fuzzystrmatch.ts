@@ -28,6 +28,8 @@ function levenshtein(a: string, b: string, insertion = 1, deletion = 1, replacem
   if (toLength === 0) return fromLength * deletion
   if (fromLength > longest || toLength > longest)
     throw new DbError('invalid_parameter_value', `levenshtein argument exceeds maximum length of ${longest} characters`)
+  const least = fromLength > toLength ? (fromLength - toLength) * deletion : (toLength - fromLength) * insertion
+  if (most >= 0 && least > most && Math.min(insertion, deletion, replacement) >= 0) return most + 1
   for (let i = 0, at = 0; i < toLength; at += target[i++] > 0xffff ? 2 : 1) target[i] = b.codePointAt(at)!
   for (let i = 0; i <= toLength; i++) row[i] = i * insertion
   for (let at = 0; at < a.length; at++) {

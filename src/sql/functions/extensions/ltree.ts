@@ -74,27 +74,42 @@ const matchesAny = (path: string, patterns: SqlArray): boolean =>
   itemsOf(patterns).some((one) => matchesPattern(path, one))
 const join = (a: string, b: string): string => checkedPath(a === '' || b === '' ? a + b : `${a}.${b}`)
 
+function labelCount(path: string): number {
+  let count = path === '' ? 0 : 1
+  for (let at = 0; at < path.length; at++) if (path.charCodeAt(at) === 0x2e) count++
+  return count
+}
+
+/** Returns the position after so many labels from `from` on, each with its separator. */
+function skipLabels(path: string, from: number, count: number): number {
+  let at = from
+  for (let left = count; left > 0 && at <= path.length; at++)
+    if (at === path.length || path.charCodeAt(at) === 0x2e) left--
+  return at
+}
+
 function slice(path: string, start: number, end: number): string {
-  const labels = labelsOf(path)
-  if (start < 0 || start >= labels.length || start > end)
-    throw new DbError('invalid_parameter_value', 'invalid positions')
-  return labels.slice(start, end).join('.')
+  const from = skipLabels(path, 0, start)
+  if (start < 0 || from >= path.length || start > end) throw new DbError('invalid_parameter_value', 'invalid positions')
+  return start === end ? '' : path.slice(from, skipLabels(path, from, end - start) - 1)
 }
 
 function subpath(path: string, offset: number, length: unknown): string {
-  const count = labelsOf(path).length
+  const count = labelCount(path)
   let start = offset < 0 ? count + offset : offset
   if (start < 0) start += count
   return slice(path, start, typeof length !== 'number' ? count : length < 0 ? count + length : start + length)
 }
 
 function indexOf(path: string, part: string, offset: unknown): number {
-  const [labels, wanted] = [labelsOf(path), labelsOf(part)]
-  const start = typeof offset !== 'number' ? 0 : offset < 0 ? labels.length + offset : offset
-  charge(labels.length * wanted.length)
-  return wanted.length === 0
-    ? -1
-    : labels.findIndex((_, at) => at >= start && wanted.every((label, i) => labels[at + i] === label))
+  const start = typeof offset !== 'number' ? 0 : Math.max(0, offset < 0 ? labelCount(path) + offset : offset)
+  if (part === '') return -1
+  for (let label = start, at = skipLabels(path, 0, start); at < path.length; label++, at = skipLabels(path, at, 1)) {
+    charge(1 + (part.length >> 2))
+    const end = at + part.length
+    if ((end === path.length || path.charCodeAt(end) === 0x2e) && path.startsWith(part, at)) return label
+  }
+  return -1
 }
 
 /** The longest path that is a proper ancestor of all. */
@@ -157,7 +172,7 @@ export const ltreeCode: Record<string, FunctionCode> = {
   ltree_index: indexOf,
   ltree2text: (path: string) => path,
   text2ltree: checkedPath,
-  nlevel: (path: string) => labelsOf(path).length,
+  nlevel: labelCount,
   subltree: slice,
   subpath,
   lca: (...args: unknown[]) => commonAncestor(args.slice(0, -1) as string[]),

@@ -5,7 +5,9 @@
  */
 
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
-import { DbError } from '../../../base/index.ts'
+import { DbError, joinBytes } from '../../../base/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
+import { forNative, scratch, takeText } from '../../types/scratch.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode } from '../function.ts'
 import { digestOf } from '../string/encoding.ts'
@@ -24,7 +26,9 @@ const alphabet = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 const bcryptAlphabet = './ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'
 
 function randomText(types: TypeContext, length: number, letters: string): string {
-  return Array.from(types.randomBytes(length), (byte) => letters[byte % 64]).join('')
+  const out = scratch()
+  for (const byte of types.randomBytes(length)) out.u8(letters.charCodeAt(byte % 64))
+  return takeText(out)
 }
 
 function wrongRounds(): DbError {
@@ -73,7 +77,7 @@ interface Cipher {
 }
 
 /** "aes", "aes-ecb/pad:none". */
-function cipherOf(text: string): Cipher {
+const cipherOf = cachedParser((text): Cipher => {
   const [name, ...options] = text.toLowerCase().split('/')
   const mode = ciphers[name]
   if (options.some((o) => !o.startsWith('pad:')))
@@ -83,14 +87,17 @@ function cipherOf(text: string): Cipher {
   if (otherCiphers.test(name))
     throw new DbError('feature_not_supported', `cipher "${name}" is not supported`, { hint: 'Use "aes".' })
   throw new DbError('invalid_parameter_value', `Cannot use "${text}": No such cipher algorithm`)
-}
+})
 
 /** What is missing is zero. */
-function filled(bytes: Uint8Array, length: number): Uint8Array {
-  const out = new Uint8Array(length)
-  out.set(bytes.subarray(0, length))
+function filled(bytes: Uint8Array, out: Buffer): Uint8Array {
+  for (let i = 0; i < out.length; i++) out[i] = i < bytes.length ? bytes[i] : 0
   return out
 }
+
+/** They lie outside the heap, where native calls need them. */
+const keys = Object.fromEntries([16, 24, 32].map((size) => [size, Buffer.allocUnsafeSlow(size)]))
+const vector = Buffer.allocUnsafeSlow(blockSize)
 
 function crypting(direction: 'encrypt' | 'decrypt'): FunctionCode {
   const failure = direction === 'encrypt' ? 'Encryption failed' : 'Decryption failed'
@@ -99,10 +106,11 @@ function crypting(direction: 'encrypt' | 'decrypt'): FunctionCode {
   return (data: Uint8Array, key: Uint8Array, iv: Uint8Array, type: string) => {
     const { mode, padded } = cipherOf(type)
     const size = key.length <= 16 ? 16 : key.length <= 24 ? 24 : 32
-    const cipher = make(`aes-${size * 8}-${mode}`, filled(key, size), mode === 'ecb' ? null : filled(iv, blockSize))
-    cipher.setAutoPadding(padded)
+    const cipher = make(`aes-${size * 8}-${mode}`, filled(key, keys[size]), mode === 'ecb' ? null : filled(iv, vector))
+    keys[size].fill(0)
+    if (!padded) cipher.setAutoPadding(false)
     try {
-      return new Uint8Array(Buffer.concat([cipher.update(data), cipher.final()]))
+      return joinBytes(cipher.update(forNative(data)), cipher.final())
     } catch {
       throw fail(failure)
     }

@@ -38,12 +38,10 @@ const isInt4 = (a: Int8): a is number => typeof a === 'number' && (a | 0) === a
 /** @param narrow the same operation for operands of 32 bits */
 function bits8(
   operation: (a: bigint, b: bigint) => bigint,
-  narrow?: (a: number, b: number) => number,
+  narrow: (a: number, b: number) => number,
 ): (a: Int8, b: Int8) => Int8 {
   return (a, b) =>
-    narrow !== undefined && isInt4(a) && isInt4(b)
-      ? narrow(a, b)
-      : canonical(BigInt.asIntN(64, operation(BigInt(a), BigInt(b))))
+    isInt4(a) && isInt4(b) ? narrow(a, b) : canonical(BigInt.asIntN(64, operation(BigInt(a), BigInt(b))))
 }
 
 function gcd(a: number, b: number): number {
@@ -66,6 +64,8 @@ function gcd8(a: Int8, b: Int8): bigint {
 }
 
 function lcm8(a: Int8, b: Int8): Int8 {
+  const small = typeof a === 'number' && typeof b === 'number' ? Math.abs((a / gcd(a, b)) * b) : Number.NaN
+  if (Number.isSafeInteger(small)) return small
   const divisor = gcd8(a, b)
   if (divisor === 0n) return 0
   const product = (BigInt(a) / divisor) * BigInt(b)
@@ -84,6 +84,8 @@ const arithmetic: Record<string, FunctionCode> = {
   },
   int8lcm: lcm8,
 }
+
+const powersOfTwo = Array.from({ length: 64 }, (_, i) => Number(1n << BigInt(i)))
 
 const bitwise: Record<string, FunctionCode> = {
   int4and: (a: number, b: number) => a & b,
@@ -111,8 +113,12 @@ const bitwise: Record<string, FunctionCode> = {
     (a, b) => a ^ b,
   ),
   int8not: (a: Int8) => canonical(~BigInt(a)),
-  int8shl: bits8((a, b) => a << (b & 63n)),
-  int8shr: bits8((a, b) => a >> (b & 63n)),
+  int8shl(a: Int8, b: number) {
+    const product = typeof a === 'number' ? a * powersOfTwo[b & 63] : Number.NaN
+    return Number.isSafeInteger(product) ? product : canonical(BigInt.asIntN(64, BigInt(a) << BigInt(b & 63)))
+  },
+  int8shr: (a: Int8, b: number) =>
+    typeof a === 'number' ? Math.floor(a / powersOfTwo[b & 63]) : canonical(a >> BigInt(b & 63)),
 }
 
 const comparisons: Record<string, FunctionCode> = {}

@@ -17,8 +17,6 @@ export interface Shape extends Record<Relation, (other: Shape) => boolean> {
   getInteriorRingN(i: number): Shape
   getNumGeometries(): number
   getGeometryN(i: number): Shape
-  getArea(): number
-  getLength(): number
   distance(other: Shape): number
   getCentroid(): Shape
   convexHull(): Shape

@@ -14,6 +14,7 @@ import {
 } from '../../types/spatial/geometry.ts'
 import type { Coordinate, Locator, Relation, Shape, ShapeFactory } from './jsts-types.ts'
 import { jsts, timeLimited } from './libraries.ts'
+import { isPlainlySimple, pathLength, ringArea } from './paths.ts'
 import { encloses, gapBetween, hypotenuse, overlaps } from './point-box.ts'
 
 let factory: ShapeFactory | undefined
@@ -41,6 +42,7 @@ function convert(geometry: Geometry): Shape {
 }
 
 function toJsts(geometry: Geometry): Shape {
+  if (geometry.kind === Kind.point) return convert(geometry)
   if (!converted.has(geometry)) converted.set(geometry, convert(geometry))
   return converted.get(geometry)!
 }
@@ -85,6 +87,8 @@ export function construct(operands: readonly Geometry[], run: (...shapes: Shape[
 /** Returns the violated OGC rule and its place, or undefined for a valid geometry. */
 export function invalidityOf(geometry: Geometry): { reason: string; x: number; y: number } | undefined {
   if (geometry.kind === Kind.point || validated.has(geometry)) return undefined
+  if (geometry.kind === Kind.polygon && geometry.parts.length === 1 && isPlainlySimple(geometry.parts[0].xy))
+    return undefined
   const error = compute([geometry], (shape) => new (jsts().operation.valid.IsValidOp)(shape).getValidationError())
   if (error !== null) return { reason: error.getMessage(), x: error.getCoordinate().x, y: error.getCoordinate().y }
   validated.add(geometry)
@@ -190,8 +194,20 @@ export function planarBuffer(geometry: Geometry, radius: number, segments = 8): 
   return construct([geometry], (shape) => shape.buffer(radius, segments))
 }
 
-export function planarMeasure(geometry: Geometry, measure: 'getArea' | 'getLength', kind: number): number {
-  const parts = geometry.primitives().filter((part) => part.kind === kind)
-  if (measure === 'getArea') parts.forEach(requireValid)
-  return parts.reduce((sum, part) => sum + toJsts(part)[measure](), 0)
+export function planarArea(geometry: Geometry): number {
+  let area = 0
+  for (const polygon of geometry.primitives()) {
+    if (polygon.kind !== Kind.polygon) continue
+    requireValid(polygon)
+    area += polygon.parts.reduce((sum, { xy }, i) => (i === 0 ? ringArea(xy) : sum - ringArea(xy)), 0)
+  }
+  return area
+}
+
+/** Returns the length of the line strings, or of the polygons' rings. */
+export function planarLength(geometry: Geometry, kind: number): number {
+  let length = 0
+  for (const part of geometry.primitives())
+    if (part.kind === kind) length += part.paths().reduce((sum, { xy }) => sum + pathLength(xy), 0)
+  return length
 }

@@ -85,6 +85,7 @@ function azimuth(a: G, b: G, angle: (from: readonly number[], to: readonly numbe
 function closestPoint(a: G, b: G): G | null {
   requireSameSrid(a.srid, b.srid)
   if (a.isEmpty || b.isEmpty) return null
+  if (a.kind === Kind.point) return a.flat()
   return plane.construct([a, b], (left, right) =>
     left.getFactory().createPoint(jsts().operation.distance.DistanceOp.nearestPoints(left, right)[0]),
   )
@@ -200,9 +201,9 @@ const geometry: Record<string, FunctionCode> = {
     requireSameSrid(a.srid, b.srid)
     return sphere.sphericalDistance(toGeography(a), toGeography(b), false)
   },
-  area: (g: G) => plane.planarMeasure(g, 'getArea', Kind.polygon),
-  length: (g: G) => plane.planarMeasure(g, 'getLength', Kind.lineString),
-  perimeter: (g: G) => plane.planarMeasure(g, 'getLength', Kind.polygon),
+  area: plane.planarArea,
+  length: (g: G) => plane.planarLength(g, Kind.lineString),
+  perimeter: (g: G) => plane.planarLength(g, Kind.polygon),
   azimuth: (a: G, b: G) => azimuth(a, b, (from, to) => Math.atan2(to[0] - from[0], to[1] - from[1])),
 
   box_overlaps: boxTest(overlaps),

@@ -5,7 +5,7 @@
  */
 
 import { DbError, joinBytes, reserve } from '../../../base/index.ts'
-import { copyOf } from '../../../encoding/index.ts'
+import { copyBytes, copyOf } from '../../../encoding/index.ts'
 import { builtinType } from '../../types/registry.ts'
 import { scratch, takeText } from '../../types/scratch.ts'
 import { decodeLatin1 } from '../../types/string/code-points.ts'
@@ -17,7 +17,8 @@ function slice(bytes: Uint8Array, start: number, length?: number): Uint8Array {
     throw new DbError('substring_error', 'negative substring length not allowed')
   }
   const end = length === undefined ? bytes.length : start - 1 + length
-  return bytes.slice(Math.max(start - 1, 0), Math.max(end, 0))
+  const to = Math.min(Math.max(end, 0), bytes.length)
+  return copyOf(bytes, Math.min(Math.max(start - 1, 0), to), to)
 }
 
 function concatenate(a: Uint8Array, b: Uint8Array): Uint8Array {
@@ -28,7 +29,15 @@ function concatenate(a: Uint8Array, b: Uint8Array): Uint8Array {
 function overlay(a: Uint8Array, b: Uint8Array, start: number, length: number): Uint8Array {
   if (start <= 0) throw new DbError('substring_error', 'negative substring length not allowed')
   if (start + length > 0x7fffffff) throw new DbError('numeric_value_out_of_range', 'integer out of range')
-  return concatenate(concatenate(slice(a, 1, start - 1), b), slice(a, start + length))
+  const head = Math.min(start - 1, a.length)
+  const tail = Math.min(Math.max(start + length - 1, 0), a.length)
+  const size = head + b.length + a.length - tail
+  reserve(size)
+  const out = new Uint8Array(size)
+  copyBytes(a, 0, head, out, 0)
+  copyBytes(b, 0, b.length, out, head)
+  copyBytes(a, tail, a.length, out, head + b.length)
+  return out
 }
 
 function positionOf(a: Uint8Array, part: Uint8Array): number {
@@ -138,7 +147,11 @@ const bitStrings: Record<string, FunctionCode> = {
   bitposition: (a: string, part: string) => (part === '' && a === '' ? 0 : a.indexOf(part) + 1),
   bitoverlay: overlayBits,
   bitoverlay_no_len: (a: string, b: string, start: number) => overlayBits(a, b, start, b.length),
-  bit_bit_count: (a: string) => a.replaceAll('0', '').length,
+  bit_bit_count(a: string) {
+    let count = 0
+    for (let i = 0; i < a.length; i++) count += a.charCodeAt(i) & 1
+    return count
+  },
   bitgetbit(a: string, index: number) {
     if (index < 0 || index >= a.length) throw bitIndex(index, a.length)
     return Number(a[index])
@@ -183,5 +196,9 @@ export const byteaCode: Record<string, FunctionCode> = {
   },
   byteaSetByte: setByte,
   byteaSetBit: setBit,
-  bytea_bit_count: (a: Uint8Array) => a.reduce((sum, byte) => sum + bitCount(byte), 0),
+  bytea_bit_count(a: Uint8Array) {
+    let count = 0
+    for (let i = 0; i < a.length; i++) count += bitCount(a[i])
+    return count
+  },
 }

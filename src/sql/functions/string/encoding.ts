@@ -102,18 +102,29 @@ const charsets: Record<string, string> = {
   euccn: 'gb2312',
 }
 
-const charsetOf = cachedParser((name, role) => {
+function charsetOf(name: string, role: string): string {
   const charset = charsets[name.toLowerCase().replace(/[^a-z0-9]/g, '')]
   if (charset === undefined) {
     throw new DbError('invalid_parameter_value', `invalid ${role}encoding name "${name}"`)
   }
   return charset
-})
+}
+
+const sourceCharset = cachedParser(charsetOf)
+const destinationCharset = cachedParser((name) => charsetOf(name, 'destination '))
 
 const decoderOf = cachedParser((charset) => new TextDecoder(charset, { fatal: true, ignoreBOM: true }))
 
+/** Such text is not worth the call of a decoder. */
+function isShortAscii(bytes: Uint8Array): boolean {
+  if (bytes.length > 128) return false
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] === 0 || bytes[i] > 0x7f) return false
+  return true
+}
+
 function fromCharset(bytes: Uint8Array, name: string, role = 'source '): string {
-  const charset = charsetOf(name, role)
+  const charset = sourceCharset(name, role)
+  if (charset === 'utf-8' && isShortAscii(bytes)) return decodeLatin1(forNative(bytes))
   if (charset === 'latin1') {
     if (!bytes.includes(0)) return decodeLatin1(forNative(bytes))
     throw new DbError('character_not_in_repertoire', 'invalid byte sequence for encoding "LATIN1": 0x00')
@@ -147,7 +158,7 @@ function invalidSequence(bytes: Uint8Array, name: string): DbError {
 }
 
 function toCharset(text: string, name: string): Uint8Array {
-  const charset = charsetOf(name, 'destination ')
+  const charset = destinationCharset(name)
   if (charset === 'utf-8') return utf8Bytes(text)
   if (charset !== 'latin1')
     throw new DbError('feature_not_supported', `conversion to encoding "${name}" is not supported`)

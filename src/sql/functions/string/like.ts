@@ -8,7 +8,7 @@
 
 import { charge, DbError } from '../../../base/index.ts'
 import { lastParsed } from '../../regexp/parse-cache.ts'
-import { decodeLatin1, utf8Length } from '../../types/string/code-points.ts'
+import { decodeLatin1 } from '../../types/string/code-points.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 
@@ -163,7 +163,7 @@ function badEscape(): DbError {
 
 /** SQL's regular expressions as advanced ones: % is .*, _ is a dot; two escape-quotes mark what substring returns. */
 export function similarPattern(pattern: string, escapeChar: string): string {
-  if ([...escapeChar].length > 1 || utf8Length(escapeChar) > 4) throw badEscape()
+  if (escapeChar.length > 1 && [...escapeChar].length > 1) throw badEscape()
   let out = '^(?:'
   let quotes = 0
   let after = false
@@ -195,21 +195,23 @@ export function similarPattern(pattern: string, escapeChar: string): string {
       depth = 1
       members = out.length
     } else {
-      out += similarLetters[c] ?? c
+      out += similarLetters.get(c) ?? c
     }
   }
   return `${out})$`
 }
 
-const similarLetters: Record<string, string> = {
-  '%': '.*',
-  _: '.',
-  '(': '(?:',
-  '\\': '\\\\',
-  '.': '\\.',
-  '^': '\\^',
-  $: '\\$',
-}
+const similarLetters = new Map(
+  Object.entries({
+    '%': '.*',
+    _: '.',
+    '(': '(?:',
+    '\\': '\\\\',
+    '.': '\\.',
+    '^': '\\^',
+    $: '\\$',
+  }),
+)
 
 export const likeMakers: Record<string, FunctionMaker> = {
   bytealike: liking(false, false, decodeLatin1),

@@ -29,7 +29,7 @@ import {
   type QueryNode,
   TsQuery,
 } from '../../types/string/tsquery.ts'
-import { placeOf, positionOf, TsVector, vectorOf, weightOf } from '../../types/string/tsvector.ts'
+import { type Places, placeOf, positionOf, TsVector, vectorOf, weightOf } from '../../types/string/tsvector.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { type JsonNode, readJsonText, sourceOf } from '../json/json-text.ts'
@@ -111,14 +111,20 @@ function weightNamed(letter: string): number {
   return letters.indexOf(letter.toUpperCase())
 }
 
+/** A short list is not worth a set. */
+function memberTest({ items }: SqlArray): (word: string) => boolean {
+  const set = items.length > 8 ? new Set(items) : undefined
+  return (word) => set?.has(word) ?? items.includes(word)
+}
+
 function setWeight(vector: TsVector, letter: string, only?: SqlArray): TsVector {
   const weight = letter === '' ? -1 : weightNamed(letter)
   if (weight < 0) throw new DbError('invalid_parameter_value', `unrecognized weight: ${letter.charCodeAt(0) || 0}`)
-  const words = only && new Set(only.items)
+  const isChosen = only && memberTest(only)
   return new TsVector(
     vector.words,
     vector.places.map((own, i) =>
-      words === undefined || words.has(vector.words[i]) ? own?.map((p) => placeOf(positionOf(p), weight)) : own,
+      isChosen === undefined || isChosen(vector.words[i]) ? own?.map((p) => placeOf(positionOf(p), weight)) : own,
     ),
   )
 }
@@ -136,9 +142,15 @@ function concatenate(a: TsVector, b: TsVector): TsVector {
   return vectorOf(found)
 }
 
-function without(vector: TsVector, gone: ReadonlySet<unknown>): TsVector {
-  const isKept = (_: unknown, i: number): boolean => !gone.has(vector.words[i])
-  return new TsVector(vector.words.filter(isKept), vector.places.filter(isKept))
+function without(vector: TsVector, isGone: (word: string) => boolean): TsVector {
+  const words: string[] = []
+  const places: (Places | undefined)[] = []
+  vector.words.forEach((word, i) => {
+    if (isGone(word)) return
+    words.push(word)
+    places.push(vector.places[i])
+  })
+  return new TsVector(words, places)
 }
 
 function filter(vector: TsVector, array: SqlArray): TsVector {
@@ -219,8 +231,8 @@ const vectorCode: Record<string, FunctionCode> = {
   tsvector_setweight_by_filter: (a: TsVector, letter: string, only: SqlArray) => setWeight(a, letter, only),
   tsvector_concat: concatenate,
   tsvector_filter: filter,
-  tsvector_delete_str: (a: TsVector, word: string) => without(a, new Set([word])),
-  tsvector_delete_arr: (a: TsVector, words: SqlArray) => without(a, new Set(words.items)),
+  tsvector_delete_str: (a: TsVector, word: string) => without(a, (one) => one === word),
+  tsvector_delete_arr: (a: TsVector, words: SqlArray) => without(a, memberTest(words)),
   tsvector_to_array: (a: TsVector) => arrayOf(textOid, [...a.words]),
   array_to_tsvector: ofArray,
 }

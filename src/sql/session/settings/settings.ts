@@ -757,9 +757,9 @@ function withUnit(value: string, unit: string): string {
   if (base === null) return value
   const table = base[2] in timeUnits ? timeUnits : memoryUnits
   const size = n * Number(base[1] || 1) * table[base[2]]
-  const larger = Object.entries(table).filter(([, s]) => s >= table[base[2]] && size % s === 0)
-  const [name, s] = larger[larger.length - 1] ?? [base[2], table[base[2]]]
-  return `${size / s}${name}`
+  let name = base[2]
+  for (const larger in table) if (table[larger] > table[name] && size % table[larger] === 0) name = larger
+  return `${size / table[name]}${name}`
 }
 
 export { facts as settingFacts, validate as validateSetting }

@@ -12,7 +12,7 @@ import { formatType, quoteIdentifier } from '../../bind/type-name.ts'
 import { collationName } from '../../catalog/collations.ts'
 import { numberOfAttnum } from '../../catalog/column-order.ts'
 import { schemaOfFact } from '../../catalog/extensions.ts'
-import { type Fact, factsOf } from '../../catalog/facts.ts'
+import { factOf } from '../../catalog/facts.ts'
 import {
   effectivePath,
   findRelation,
@@ -64,8 +64,9 @@ import { derivedOid } from '../views/relations.ts'
 import { sessionFunction } from './session-functions.ts'
 import { registerSizeFunctions } from './size-functions.ts'
 
+/** For code of up to three arguments. */
 const catalogFunction: typeof sessionFunction = (source, code) =>
-  sessionFunction(source, (s, ...args) => withQuoting(s.types, () => code(s, ...args)))
+  sessionFunction(source, (s, a, b, c) => withQuoting(s.types, () => code(s, a, b, c)))
 
 const contextOf = (s: DdlContext) => s.bindContext('', new ParameterTypes([], false))
 
@@ -112,7 +113,8 @@ function definitions(): void {
       (s, name: string, p?: boolean) => viewDefinition(s, s.types.names.lookup('regclass', name), flag(p)) ?? null,
     )
     catalogFunction(`pg_get_ruledef${suffix}`, (s, oid: number, p?: boolean) => {
-      for (const r of s.catalog.relations()) {
+      if (oid < firstUserOid) return null
+      for (const r of oid < derivedOid(0, 0) ? s.catalog.mentioning('relation', oid) : s.catalog.relations()) {
         if (r.view !== undefined && derivedOid(r.oid, 0) === oid) return ruleDefinition(s, r, flag(p))
         const rule = r.rules?.find((x) => x.oid === oid)
         if (rule !== undefined) return ruleDefinition(s, r, flag(p), rule)
@@ -120,6 +122,7 @@ function definitions(): void {
       return null
     })
     catalogFunction(`pg_get_triggerdef${suffix}`, (s, oid: number, p?: boolean) => {
+      if (oid < firstUserOid) return null
       const t =
         s.catalog.trigger(oid) ??
         s.catalog
@@ -157,12 +160,9 @@ function definitions(): void {
   catalogFunction('pg_get_statisticsobjdef_expressions', () => null)
 }
 
-let procFacts: Map<string, Fact> | undefined
-
 /** The arguments of a built-in function as its declaration would have them. */
 function builtinArguments(s: DdlContext, oid: number, defaults: boolean): string | null {
-  procFacts ??= new Map(factsOf('pg_proc').map((f) => [f.oid!, f]))
-  const f = procFacts.get(String(oid))
+  const f = factOf('pg_proc', oid)
   if (f === undefined) return null
   const types = (f.proallargtypes ?? f.proargtypes ?? '').split(' ').filter((t) => t !== '')
   const modes = f.proargmodes?.split(' ')
@@ -227,7 +227,7 @@ function lookup(kind: RegKind): (s: DdlContext, text: string) => Value {
   return (s, text) => {
     try {
       if (/^\d+$/.test(text)) return Number(text)
-      return s.types.names.lookup(kind, text)
+      return s.types.names.lookup(kind, text, true) || null
     } catch (error) {
       if (
         error instanceof DbError &&
@@ -357,7 +357,7 @@ function visibility(): void {
   catalogFunction('pg_table_is_visible', (s, oid: number) => {
     const r = s.catalog.relation(oid) ?? systemRelation(oid)?.descriptor
     if (r !== undefined) return relationVisible(s.names, r)
-    return factsOf('pg_index').some((f) => f.indexrelid === String(oid)) ? true : null
+    return factOf('pg_index', oid) ? true : null
   })
   catalogFunction('pg_type_is_visible', (s, oid: number) => {
     const name = s.catalog.type(oid)?.name ?? (isThere(s, oid) ? builtinTypes.get(oid)?.name : undefined)
@@ -367,7 +367,9 @@ function visibility(): void {
     const context = contextOf(s)
     const row = isThere(s, oid) ? functionRow(context, oid) : undefined
     if (row === undefined) return null
-    const alike = candidatesNamed(context, [row.name]).find((o) => String(o.args) === String(row.args))
+    const alike = candidatesNamed(context, [row.name]).find(
+      (o) => o.args.length === row.args.length && o.args.every((type, i) => type === row.args[i]),
+    )
     return alike?.oid === oid
   })
   catalogFunction('pg_operator_is_visible', (s, oid: number) => {
@@ -391,8 +393,9 @@ function visibility(): void {
     })
   // Of these kinds there are built-in ones only, and those of extensions.
   for (const kind of ['opclass', 'opfamily', 'conversion', 'ts_parser', 'ts_template']) {
+    const file = `pg_${kind}`
     catalogFunction(`pg_${kind}_is_visible`, (s, oid: number) =>
-      isThere(s, oid) && factsOf(`pg_${kind}`).some((f) => f.oid === String(oid)) ? inPath(s, oid) : null,
+      isThere(s, oid) && factOf(file, oid) ? inPath(s, oid) : null,
     )
   }
   catalogFunction(
@@ -528,12 +531,9 @@ interface Identity {
 const relationKinds = { r: 'table', v: 'view', m: 'materialized view', S: 'sequence', i: 'index', c: 'composite type' }
 
 function ofMethod(s: CatalogAccess, type: string, oid: number, file: string, prefix: string): Identity | undefined {
-  const fact = factsOf(file).find((f) => f.oid === String(oid))
+  const fact = factOf(file, oid)
   if (fact === undefined) return undefined
-  const [name, method] = [
-    fact[`${prefix}name`]!,
-    factsOf('pg_am').find((f) => f.oid === fact[`${prefix}method`])!.amname,
-  ]
+  const [name, method] = [fact[`${prefix}name`]!, factOf('pg_am', Number(fact[`${prefix}method`]))!.amname]
   const schema = schemaName(s.names, schemaOfFact(s.catalog, oid) ?? pgCatalog)
   const shown = inPath(s, oid) ? name : `${quoteIdentifier(schema)}.${name}`
   return {
@@ -597,15 +597,13 @@ function identify(s: DdlContext, classOid: number, oid: number, sub: number): Id
     case catalogs.cast: {
       const own = s.catalog.descriptor('cast', oid, 0)
       const fact =
-        own?.kind === 'cast'
-          ? { castsource: own.sourceType, casttarget: own.targetType }
-          : factsOf('pg_cast').find((f) => f.oid === String(oid))
+        own?.kind === 'cast' ? { castsource: own.sourceType, casttarget: own.targetType } : factOf('pg_cast', oid)
       const [from, to] = [fact?.castsource, fact?.casttarget].map((type) => formatType(contextOf(s), Number(type), -2))
       const description = `cast from ${from} to ${to}`
       return fact && { type: 'cast', schema: null, name: null, identity: `(${from} AS ${to})`, description }
     }
     case catalogs.method: {
-      const name = factsOf('pg_am').find((f) => f.oid === String(oid))?.amname
+      const name = factOf('pg_am', oid)?.amname
       const type = 'access method'
       return name ? { type, schema: null, name, identity: name, description: `${type} ${name}` } : undefined
     }

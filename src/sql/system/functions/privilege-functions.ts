@@ -21,6 +21,7 @@ import {
   schemaSubject,
 } from '../../catalog/privileges.ts'
 import { systemRelation } from '../../catalog/system-schema.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import type { CatalogAccess } from '../../session/contexts.ts'
 import { splitName } from '../../session/reg-names.ts'
 import { privilegeLetter } from '../../types/privilege-letters.ts'
@@ -80,8 +81,9 @@ function columnTest(s: CatalogAccess, object: Named, column: Named | undefined):
     throw new DbError('undefined_column', `column "${column}" of relation "${r.name}" does not exist`)
   if (found.length === 0) return undefined
   const whole = on(relationSubject(r))!
-  const single = found.map((c) => on({ kind: 'column', owner: r.owner, acl: c.acl }))
-  return (...asked) => whole(...asked) || single.some((test) => test!(...asked))
+  return (rights, letter, grantable) =>
+    whole(rights, letter, grantable) ||
+    found.some(({ acl }) => on({ kind: 'column', owner: r.owner, acl })!(rights, letter, grantable))
 }
 
 function schemaTest(s: CatalogAccess, object: Named): Test {
@@ -106,8 +108,9 @@ function builtinOnly(
   privileges: string,
   existing: () => Named[],
 ): (s: CatalogAccess, object: Named) => Test {
+  let known: Named[] | undefined
   return (_, object) => {
-    if (existing().includes(object)) return fixed(privileges)
+    if ((known ??= existing()).includes(object)) return fixed(privileges)
     if (typeof object === 'string') throw new DbError('undefined_object', `${kind} "${object}" does not exist`)
     return undefined
   }
@@ -139,16 +142,21 @@ const tests: Record<string, (s: CatalogAccess, object: Named) => Test> = {
   foreign_data_wrapper: builtinOnly('foreign-data wrapper', '', () => []),
 }
 
-/** Whether the role has one of the privileges listed. Raises invalid_parameter_value for a name that is none. */
-function holds(rights: Rights, kind: string, test: Test, text: string): boolean | null {
-  const wanted = text.split(',').map((part) => {
+/** Raises invalid_parameter_value for a privilege that objects of the kind do not have. */
+const privilegesOf = cachedParser((text, kind) =>
+  text.split(',').map((part) => {
     const name = part.trim().toUpperCase()
     const privilege = name.replace(/ WITH GRANT OPTION$/, '')
     const letter = privilege === 'RULE' ? '' : privilegeLetter(privilege)
     if (letter === undefined || (letter !== '' && !allowed[kind].includes(letter)))
       throw new DbError('invalid_parameter_value', `unrecognized privilege type: "${part.trim()}"`)
     return { letter, grantable: name.endsWith(' WITH GRANT OPTION') }
-  })
+  }),
+)
+
+/** Whether the role has one of the privileges listed. */
+function holds(rights: Rights, kind: string, test: Test, text: string): boolean | null {
+  const wanted = privilegesOf(text, kind)
   if (test === undefined) return null
   return wanted.some((w) => w.letter !== '' && test(rights, w.letter, w.grantable))
 }
@@ -179,17 +187,18 @@ function rightsOf(s: CatalogAccess, user: Named): Rights {
   return new Rights(s.catalog, role ?? everybody)
 }
 
+const modesOf = cachedParser((text) => text.split(',').map((part) => [part.trim(), part.trim().toUpperCase()]))
+
 function memberOf(s: CatalogAccess, user: Rights, group: Named, mode: string): boolean {
   const oid =
     typeof group === 'number'
       ? group
       : (s.catalog.roleNamed(group)?.oid ?? [...predefinedRoles].find(([, name]) => name === group)?.[0])
   if (oid === undefined) throw new DbError('undefined_object', `role "${group}" does not exist`)
-  return mode.split(',').some((part) => {
-    const name = part.trim().toUpperCase()
+  return modesOf(mode).some(([part, name]) => {
     if (/^(USAGE|MEMBER|SET) WITH (ADMIN|GRANT) OPTION$/.test(name)) return user.administers(oid)
     if (name !== 'USAGE' && name !== 'MEMBER' && name !== 'SET')
-      throw new DbError('invalid_parameter_value', `unrecognized privilege type: "${part.trim()}"`)
+      throw new DbError('invalid_parameter_value', `unrecognized privilege type: "${part}"`)
     return (
       user.superuser ||
       membershipsOf(s.catalog, user.role, ({ USAGE: 'inherit', SET: 'set', MEMBER: undefined } as const)[name]).has(oid)

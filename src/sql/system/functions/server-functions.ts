@@ -1,5 +1,5 @@
 /** Functions that monitors and migration tools call: log positions and the control file. */
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
 import { factsOf } from '../../catalog/facts.ts'
 import { systemRelation, systemRelationNamed } from '../../catalog/system-schema.ts'
@@ -84,7 +84,7 @@ function logPositions(): void {
 function controlValues({ database }: WorkerContext): Readonly<Record<string, Value>> {
   const cluster = database.cluster?.store.clusterId
   return {
-    system_identifier: cluster && canonical(createHash('sha1').update(cluster).digest().readBigUInt64BE() >> 1n),
+    system_identifier: cluster && canonical(hash('sha1', cluster, 'buffer').readBigUInt64BE() >> 1n),
     // PostgreSQL 15's, like the catalogs.
     catalog_version_no: 202_209_061,
     timeline_id: 1,
@@ -101,25 +101,27 @@ function controlValues({ database }: WorkerContext): Readonly<Record<string, Val
 
 /** The other columns are NULL, as the releases documented. Tools select single columns, so only reading such a one warns. */
 function controlFunctions(): void {
-  for (const source of ['pg_control_system', 'pg_control_checkpoint', 'pg_control_recovery', 'pg_control_init'])
+  for (const source of ['pg_control_system', 'pg_control_checkpoint', 'pg_control_recovery', 'pg_control_init']) {
+    let make: ReturnType<typeof recordOf> | undefined
     sessionFunction(source, (session) => {
       const known = controlValues(session)
-      const record = recordOf(source)((name) => known[name])
+      const { types, values, names } = (make ??= recordOf(source))((name) => known[name])
       let hasWarned = false
-      const get = (): null => {
-        if (!hasWarned) session.notice(`there is no control file, so some columns of ${source}() are NULL`, 'WARNING')
+      const get = (all: typeof values, key: string | symbol): unknown => {
+        const value = Reflect.get(all, key)
+        if (value !== null || hasWarned) return value
+        session.notice(`there is no control file, so some columns of ${source}() are NULL`, 'WARNING')
         hasWarned = true
         return null
       }
-      for (const [i, name] of record.names!.entries())
-        if (known[name] === undefined) Object.defineProperty(record.values, i, { get })
-      return record
+      return new SqlRecord(types, new Proxy(values, { get }), names)
     })
+  }
 }
 
 /** The splitmix32 sequence, as fractions of 1. */
 function seeded(seed: number): () => number {
-  let state = createHash('sha1').update(String(seed)).digest().readInt32BE()
+  let state = Number.parseInt(hash('sha1', String(seed)).slice(0, 8), 16) | 0
   return () => {
     state = (state + 0x9e37_79b9) | 0
     const a = Math.imul(state ^ (state >>> 16), 0x21f0_aaad)

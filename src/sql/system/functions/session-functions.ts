@@ -25,9 +25,9 @@ type Code = (session: WorkerContext, ...args: any[]) => Value
 export function sessionFunction(source: string, code: Code): void {
   registerCode(source, () => (...args: any[]) => {
     const session = sessionOf(args[args.length - 1] as TypeContext)
-    for (let i = args.length - 1; i > 0; i--) args[i] = args[i - 1]
-    args[0] = session
-    return code(...(args as Parameters<Code>))
+    if (args.length === 1) return code(session)
+    if (args.length === 2) return code(session, args[0])
+    return args.length === 3 ? code(session, args[0], args[1]) : code(session, ...args.slice(0, -1))
   })
 }
 

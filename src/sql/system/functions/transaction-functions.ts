@@ -8,7 +8,6 @@ import { registerCode, registerSetCode } from '../../functions/registry.ts'
 import type { WorkerContext } from '../../session/contexts.ts'
 import type { Database } from '../../session/database/database.ts'
 import type { DatabaseService } from '../../session/modules.ts'
-import { canonical } from '../../types/base-type.ts'
 import { lsnAfter } from '../../types/commit-lsn.ts'
 import { parseSnapshot } from '../../types/snapshot.ts'
 import { sessionFunction } from './session-functions.ts'
@@ -57,7 +56,7 @@ function currentSnapshot(session: WorkerContext): string {
 
 function isVisible(id: number | bigint, snapshot: string): boolean {
   const { xmax, open } = parseSnapshot(snapshot)
-  return id >= 0 && id < xmax && !open.includes(BigInt(id))
+  return id >= 0 && id < xmax && !open.includes(id)
 }
 
 /** Monitors ask for the age of `datfrozenxid` and its like, which are at most 3. Nothing ages towards a freeze. */
@@ -73,9 +72,9 @@ export function registerTransactionFunctions(): void {
   sessionFunction('pg_current_xact_id_if_assigned', (session) => (hasId(session) ? currentId(session) : null))
   sessionFunction('pg_current_snapshot', currentSnapshot)
   sessionFunction('pg_export_snapshot', (session) => lsnAfter(fixedSnapshot(session)))
-  registerCode('pg_snapshot_xmin', () => (snapshot: string) => canonical(parseSnapshot(snapshot).xmin))
-  registerCode('pg_snapshot_xmax', () => (snapshot: string) => canonical(parseSnapshot(snapshot).xmax))
-  registerSetCode('pg_snapshot_xip', () => (snapshot: string) => parseSnapshot(snapshot).open.map(canonical))
+  registerCode('pg_snapshot_xmin', () => (snapshot: string) => parseSnapshot(snapshot).xmin)
+  registerCode('pg_snapshot_xmax', () => (snapshot: string) => parseSnapshot(snapshot).xmax)
+  registerSetCode('pg_snapshot_xip', () => (snapshot: string) => parseSnapshot(snapshot).open)
   registerCode('pg_visible_in_snapshot', () => isVisible)
   for (const source of ['xid_age', 'mxid_age']) registerCode(source, () => age)
 }

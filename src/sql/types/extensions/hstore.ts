@@ -15,7 +15,7 @@ import { skipKeyText } from '../key-encoding.ts'
 import { indexOfKey, keyOrder } from '../member-keys.ts'
 import { compareByKey, keyString } from '../scratch.ts'
 import { decodeText } from '../string/client-text.ts'
-import { decodeUtf8, utf8Length } from '../string/code-points.ts'
+import { compareText, decodeUtf8, utf8Length } from '../string/code-points.ts'
 import type { TypeContext } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 
@@ -176,6 +176,14 @@ export class HstoreType extends BaseType {
   }
 
   override compare(a: Hstore, b: Hstore): number {
+    // The key begins with all texts as one, so the first characters that differ decide.
+    for (let i = 0; i < 2 * Math.min(a.keys.length, b.keys.length); i++) {
+      const one = (i % 2 === 0 ? a.keys : a.values)[i >> 1]
+      const other = (i % 2 === 0 ? b.keys : b.values)[i >> 1]
+      if (one === other) continue
+      if (one === null || other === null || one.startsWith(other) || other.startsWith(one)) break
+      return Math.sign(compareText(one, other))
+    }
     return compareByKey(this, a, b)
   }
 

@@ -39,6 +39,14 @@ export class JsonObject {
     this.decodedValues = values
   }
 
+  keyAt(i: number): string {
+    return this.keys[i]
+  }
+
+  valueAt(i: number): Jsonb {
+    return this.values[i]
+  }
+
   get size(): number {
     return this.decodedKeys.length
   }
@@ -180,9 +188,9 @@ function compareLists(a: Jsonb[], b: Jsonb[], texts: typeof compareText): number
 }
 
 function compareObjects(a: JsonObject, b: JsonObject, texts: typeof compareText): number {
-  if (a.keys.length !== b.keys.length) return a.keys.length - b.keys.length
-  for (let i = 0; i < a.keys.length; i++) {
-    const order = texts(a.keys[i], b.keys[i]) || compareInner(a.values[i], b.values[i], texts)
+  if (a.size !== b.size) return a.size - b.size
+  for (let i = 0; i < a.size; i++) {
+    const order = texts(a.keyAt(i), b.keyAt(i)) || compareInner(a.valueAt(i), b.valueAt(i), texts)
     if (order !== 0) return order
   }
   return 0

@@ -110,12 +110,21 @@ export class StoredObject extends JsonObject {
 
   override get(key: string): Jsonb | undefined {
     const i = this.indexOf(key)
-    if (i < 0) return undefined
-    if (this.decodedValues !== undecoded) return this.decodedValues[i]
+    return i < 0 ? undefined : this.valueAt(i)
+  }
+
+  override keyAt(i: number): string {
+    return this.decodedKeys === undecoded ? this.#member(2 * i, decodeUtf8) : this.decodedKeys[i]
+  }
+
+  override valueAt(i: number): Jsonb {
+    return this.decodedValues === undecoded ? this.#member(2 * i + 1, valueAt) : this.decodedValues[i]
+  }
+
+  #member<T>(i: number, decode: (bytes: Uint8Array, start: number, end: number) => T): T {
     const { bytes, start, end } = this
     const count = memberCount(bytes, start, end)
-    const from = memberStart(bytes, start, end, count, 2 * i + 1)
-    return valueAt(bytes, from, memberStart(bytes, start, end, count, 2 * i + 2))
+    return decode(bytes, memberStart(bytes, start, end, count, i), memberStart(bytes, start, end, count, i + 1))
   }
 
   override format(): string {

@@ -90,26 +90,34 @@ export class Geometry {
   get box(): Box {
     if (this.#box !== undefined) return this.#box
     const box = { minX: Infinity, minY: Infinity, maxX: -Infinity, maxY: -Infinity }
-    const add = (x: number, y: number): void => {
-      box.minX = Math.min(box.minX, x)
-      box.minY = Math.min(box.minY, y)
-      box.maxX = Math.max(box.maxX, x)
-      box.maxY = Math.max(box.maxY, y)
-    }
-    for (const { xy } of this.paths()) for (let i = 0; i < xy.length; i += 2) add(xy[i], xy[i + 1])
+    this.#widen(box)
     this.#box = box
     return box
   }
 
+  #widen(box: { -readonly [K in keyof Box]: number }): void {
+    const { xy, parts } = this
+    for (let i = 0; i < xy.length; i += 2) {
+      box.minX = Math.min(box.minX, xy[i])
+      box.minY = Math.min(box.minY, xy[i + 1])
+      box.maxX = Math.max(box.maxX, xy[i])
+      box.maxY = Math.max(box.maxY, xy[i + 1])
+    }
+    for (let i = 0; i < parts.length; i++) parts[i].#widen(box)
+  }
+
   /** Returns the non-empty points, line strings and polygons at any depth. */
-  primitives(): Geometry[] {
-    if (this.kind > Kind.polygon) return this.parts.flatMap((part) => part.primitives())
-    return this.isEmpty ? [] : [this]
+  primitives(found: Geometry[] = []): Geometry[] {
+    if (this.kind > Kind.polygon) for (const part of this.parts) part.primitives(found)
+    else if (!this.isEmpty) found.push(this)
+    return found
   }
 
   /** Returns the points, line strings and rings at any depth. */
-  paths(): Geometry[] {
-    return this.xy.length > 0 ? [this] : this.parts.flatMap((part) => part.paths())
+  paths(found: Geometry[] = []): Geometry[] {
+    if (this.xy.length > 0) found.push(this)
+    else for (const part of this.parts) part.paths(found)
+    return found
   }
 
   withSrid(srid: number): Geometry {

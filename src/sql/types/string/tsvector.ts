@@ -99,7 +99,8 @@ export class TsVector {
 
   /** The size of PostgreSQL's form without its header. It settles most comparisons. */
   get storedBytes(): number {
-    if (this.#storedBytes < 0) this.#storedBytes = this.words.length * 4 + sizeOf(this)
+    if (this.#storedBytes < 0)
+      this.#storedBytes = this.length * 4 + (this.stored ? storedSize(this.stored) : sizeOf(this))
     return this.#storedBytes
   }
 
@@ -214,6 +215,19 @@ function sizeOf({ words, places }: TsVector): number {
     size += utf8Length(words[i])
     const own = places[i]
     if (own !== undefined) size += (size & 1) + 2 + own.length * 2
+  }
+  return size
+}
+
+/** As `sizeOf`, without decoding. */
+function storedSize({ bytes, start, end }: Stored): number {
+  let size = 0
+  for (let at = start + 4; at < end; ) {
+    const zero = zeroAt(bytes, at, end)
+    if (zero < 0) throw broken()
+    size += zero - at
+    if (bytes[zero + 2] > 0) size += (size & 1) + 2 + bytes[zero + 2] * 2
+    at = nextWord(bytes, zero)
   }
   return size
 }
@@ -373,8 +387,8 @@ export class TsVectorType extends BaseType {
 
   /** The order of `encodeKey`. */
   override compare(a: TsVector, b: TsVector): number {
-    let order = a.storedBytes - b.storedBytes || a.words.length - b.words.length
-    for (let i = 0; order === 0 && i < a.words.length; i++) {
+    let order = a.storedBytes - b.storedBytes || a.length - b.length
+    for (let i = 0; order === 0 && i < a.length; i++) {
       const own = a.places[i]
       const other = b.places[i]
       order = Number(own === undefined) - Number(other === undefined) || compareText(a.words[i], b.words[i])

@@ -71,6 +71,7 @@ export class WriteBuffer<T extends BufferedWrite> {
   /** The first position of each sequence of writes by one statement. */
   readonly #statements: { readonly start: number; readonly statement: number }[] = []
   readonly #touched = new Set<Table>()
+  readonly #counts = new Map<Table, number>()
   readonly #tracked = new Map<Table, KeyIndex>()
 
   constructor(session: { readonly memory: StatementMemory; readonly spill: SpillSpace }, codec: WriteCodec<T>) {
@@ -86,11 +87,17 @@ export class WriteBuffer<T extends BufferedWrite> {
     return this.#runs.length > 0
   }
 
+  /** An upper bound on the rows that the transaction has added to a table. */
+  writesTo(table: Table): number {
+    return Math.min(this.length, this.#counts.get(table) ?? 0)
+  }
+
   /** Throws out_of_memory. */
   add(write: T): void {
     const { statement, table } = write
     if (this.#statements.at(-1)?.statement !== statement) this.#statements.push({ start: this.length, statement })
     this.#touched.add(table)
+    this.#counts.set(table, (this.#counts.get(table) ?? 0) + 1)
     this.#tail.push(write)
     this.length++
     this.#tailBytes += this.#codec.heapBytes(write)
@@ -161,6 +168,7 @@ export class WriteBuffer<T extends BufferedWrite> {
     this.length = this.#statements.length = this.#runBytes = 0
     this.#dropTail()
     this.#touched.clear()
+    this.#counts.clear()
     this.#tracked.clear()
     this.#release()
   }

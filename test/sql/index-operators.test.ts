@@ -149,6 +149,13 @@ const searches: Record<string, Search> = {
     value: (draw) => `${draw.below(5)}`,
     where: rowTest,
   },
+  'inequalities with lists': {
+    type: 'int8',
+    index: '(v desc)',
+    value: (draw) => `${draw.below(50)}`,
+    where: (draw) =>
+      `v ${draw.of(['<', '<=', '>', '>='])} ${anyOf(draw, draw.of(['int', 'int8']), () => `${draw.below(50)}`)}`,
+  },
   ltree: { type: 'ltree', index: 'using gist (v)', value: path, where: pathTest },
   'ltree after a column': {
     type: 'ltree',
@@ -259,6 +266,7 @@ const selective = [
   "true order by code <-> '8f14e45fcx' limit 1",
   "sku like any (array['s7-%', 'z%'])",
   'span && any (array[int4range(7, 8), int4range(-5, 0)])',
+  "sku <= any (array['s1', 's7-']) and sku >= any ('{s8,s7-}')",
   "gateway << '10.0.1.192/26'",
   "network >>= '10.0.1.200'",
   "network && any ('{10.0.1.200,11.0.0.0/8}'::inet[])",

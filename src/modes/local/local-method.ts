@@ -89,8 +89,11 @@ const localMethod: TableMethod = {
   mergesByKey: isMerging,
   owns: (relation) => replicationOf(relation) === 'local',
   service: (database, { events }) => events && new LocalService(database, events),
-  estimateRows: (context, table) =>
-    findParticipant(context, LocalSession)?.tables.countOf(storeName(context.catalog, table)),
+  estimateRows(context, table) {
+    const [session, name] = [findParticipant(context, LocalSession), storeName(context.catalog, table)]
+    const [stored, own] = [session?.tables.countOf(name), session?.writes.writesTo(name) ?? 0]
+    return own === 0 ? stored : (stored ?? 0) + own
+  },
   estimateBytes: async (context, table, index) =>
     index ? 0 : (findParticipant(context, LocalSession)?.tables.bytesOf(storeName(context.catalog, table)) ?? 0),
   checkModify: checkLocalChange,

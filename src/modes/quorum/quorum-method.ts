@@ -43,12 +43,14 @@ const quorumMethod: TableMethod = {
   owns: hasQuorumMode,
   service: (database, { quorum }) => quorum && new QuorumService(database, quorum),
   estimateRows(context, table) {
-    const replica = findParticipant(context, QuorumSession)?.quorum.node.replica
+    const session = findParticipant(context, QuorumSession)
+    const replica = session?.quorum.node.replica
     const replicas = replicasOfTable(table)
     const nodes = replica?.ring(replicas)?.state.nodes.length ?? 1
     return Math.max(
       minEstimate,
-      (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / wantedReplicas(table)),
+      (replica?.tables.get(table.storage)?.rows ?? 0) * Math.max(1, nodes / wantedReplicas(table)) +
+        (session?.writes.writesTo(table.storage) ?? 0),
     )
   },
   async estimateBytes(context, table, index) {

@@ -43,7 +43,8 @@ function assumed<T>(
   make: () => OfValues<T>,
   alike: (planned: T | undefined, now: T | undefined) => boolean,
 ): T | undefined {
-  const { values } = builder.context.parameters
+  if (builder.isGeneric && required) return undefined
+  const values = builder.isGeneric ? [] : builder.context.parameters.values
   let known = builder.assumptions.get(key)
   if (known === undefined) {
     builder.lacksValues ||= values === undefined

@@ -68,6 +68,8 @@ export class PlanBuilder {
   readonly assumptions = new Map<string, Assumption & { readonly outcome: unknown }>()
   /** The planner asked for the parameters' values, and they were not known. */
   lacksValues = false
+  /** The plan serves all values of its parameters, and assumes only settings. */
+  isGeneric = false
   /** The plan's expressions run only as part of it, and it is made again as `reuse` says. Others keep single expressions. */
   runsWhole = false
   /** A row that has changed while its lock was waited for makes the plan start over. */

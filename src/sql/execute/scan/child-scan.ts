@@ -10,7 +10,9 @@ import { ByteWriter, copyOf, OutOfLine } from '../../../encoding/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { type EngineCursor, type EntryBatch, prefixEnd } from '../../../storage/index.ts'
 import type { ScanOptions } from '../../../transaction/index.ts'
-import type { Expr } from '../../query.ts'
+import { operatorByOid } from '../../functions/registry.ts'
+import type { Expr, Func } from '../../query.ts'
+import { int2Oid, int4Oid, int8Oid, textOid, uuidOid, varcharOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
@@ -45,7 +47,7 @@ export class ChildScan {
     this.#table = table
     this.#columns = columns
     this.#key = key
-    const index = childIndex(table, columns)
+    const index = childIndex(table, columns, (comparison) => compares(x, table, comparison, columns, key))
     this.#index = index?.info.predicate !== undefined && key.includes(null) ? undefined : index
     x.session.service(UsageCounters).scansOf((this.#index ?? table).descriptor.oid).count++
     this.#cursor = x.tx.cursor(this.#span(), options)
@@ -130,29 +132,54 @@ export class ChildScan {
   }
 }
 
+/** Returns the value that a comparison has for the rows that are looked for, if that is known. */
+type Decider = (comparison: Func) => boolean | undefined
+
 /** Returns an index whose keys begin with the columns, in any order. `relyOn` has refused an outdated one that is not mixed. */
-export function childIndex(table: TableAccess, columns: readonly number[]): IndexAccess | undefined {
+export function childIndex(table: TableAccess, columns: readonly number[], decide?: Decider): IndexAccess | undefined {
   return [table.primary, ...table.indexes].find(
-    (i) => i !== undefined && !i.info.build && i.info.builtWith !== 'mixed' && covers(i, columns),
+    (i) => i !== undefined && !i.info.build && i.info.builtWith !== 'mixed' && covers(i, columns, decide),
   )
 }
 
-function covers(index: IndexAccess, columns: readonly number[]): boolean {
+function covers(index: IndexAccess, columns: readonly number[], decide?: Decider): boolean {
   const { info } = index
   return (
-    (info.predicate === undefined || isImplied(info.predicate, columns)) &&
+    (info.predicate === undefined || isImplied(info.predicate, columns, decide)) &&
     info.columns.length >= columns.length &&
     info.columns.slice(0, columns.length).every((c) => columns.includes(c.column))
   )
 }
 
 /** Whether a predicate holds for every row that has no NULL in the columns. */
-function isImplied(predicate: Expr, columns: readonly number[], negated = false): boolean {
-  if (predicate.kind === 'not') return isImplied(predicate.arg, columns, !negated)
+function isImplied(predicate: Expr, columns: readonly number[], decide?: Decider, negated = false): boolean {
+  if (predicate.kind === 'not') return isImplied(predicate.arg, columns, decide, !negated)
   if (predicate.kind === 'and' || predicate.kind === 'or')
     return predicate.args[(predicate.kind === 'and') === negated ? 'some' : 'every']((e) =>
-      isImplied(e, columns, negated),
+      isImplied(e, columns, decide, negated),
     )
+  if (predicate.kind === 'func') return decide?.(predicate) === !negated
   if (predicate.kind !== 'isnull' || predicate.row || predicate.negated === negated) return false
   return predicate.arg.kind === 'var' && columns.includes(predicate.arg.column)
+}
+
+/** Types whose equal values cannot be told apart, and whose constants mean the same in every session. */
+const plainTypes = new Set([int2Oid, int4Oid, int8Oid, uuidOid, textOid, varcharOid])
+
+/** Decides `column operator constant` for a key, as in an index that leaves out a placeholder: `parent <> 0`. */
+function compares(
+  x: Execution,
+  table: TableAccess,
+  { operator = 0, args: [left, right] }: Func,
+  columns: readonly number[],
+  key: readonly Value[],
+): boolean | undefined {
+  const column = left?.kind === 'relabel' && left.coerce === undefined ? left.arg : left
+  if (column?.kind !== 'var' || right?.kind !== 'const' || right.text === undefined) return undefined
+  const [type, value] = [table.types[column.column - 1], key[columns.indexOf(column.column)] ?? null]
+  const name = operatorByOid(operator)?.name ?? ''
+  if (value === null || ![type.oid, left.type, right.type].every((oid) => plainTypes.has(oid))) return undefined
+  if (type.fold !== undefined || !(type.category === 'S' ? /^(=|<>)$/ : /^(=|<>|[<>]=?)$/).test(name)) return undefined
+  const order = type.compare(value, x.types.types.type(right.type).parse(right.text, -1, x.types))
+  return name.includes(order < 0 ? '<' : order > 0 ? '>' : '=')
 }

@@ -7,6 +7,7 @@ import { CollationBound } from '../../catalog/collation/collation-keys.ts'
 import type { IndexColumn } from '../../catalog/descriptors.ts'
 import { isCollated } from '../../catalog/index-layout.ts'
 import type { Eval } from '../../execute/execution.ts'
+import { EntryReader } from '../../execute/scan/entry-reader.ts'
 import { type IndexRange, IndexScan, nullKey, type RangeEnd } from '../../execute/scan/index-scan.ts'
 import type { KeyScan } from '../../execute/scan/key-scan.ts'
 import { KeyedScan } from '../../execute/scan/keyed-scan.ts'
@@ -44,9 +45,12 @@ import {
   strictOperands,
 } from '../../plan/paths/key-bounds.ts'
 import { distinctKeys } from '../../plan/paths/keyed-path.ts'
+import { columnsRead } from '../../plan/unread-columns.ts'
 import { CollatedScan } from './collated-scan.ts'
 
 const fetchCost = 0.03
+/** Estimate: fetching fewer rows costs less than finding out that the index covers the query. */
+const minCoveredRows = 100
 /** The processor's caches hold about this many rows. Each tenfold of it adds the cost of a cached lookup again. */
 const cachedRows = 10_000
 
@@ -142,10 +146,11 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   )
   const penalty = rel.scope.builder.penalty('indexscan')
   const misses = 1 + Math.log10(Math.max(1, total / cachedRows))
-  const perRow = way === undefined ? rowCost * 1.2 : rowCost + fetchCost * misses
+  const fetches = way !== undefined && (unique || selected < minCoveredRows || !isCovering(request, index))
+  const perRow = !fetches ? rowCost * 1.2 : rowCost + fetchCost * misses
   const reads = {
-    rounds: way === undefined ? 1 : 2,
-    keys: (unique ? lookups : 0) + (way === undefined ? 0 : selected),
+    rounds: fetches ? 2 : 1,
+    keys: (unique ? lookups : 0) + (fetches ? selected : 0),
     spans: unique ? 0 : lookups,
     rows: unique ? 0 : selected,
   }
@@ -190,6 +195,16 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
       )
     },
   }
+}
+
+/** Whether the entries are expected to hold all columns that the query reads. */
+function isCovering({ rel: { scope, entry }, access }: IndexRequest, index: IndexAccess): boolean {
+  const { query } = scope
+  if (!knobs.indexOnlyScans || query.command !== 'select' || scope.builder.hasLockingClause || query.marks.length > 0)
+    return false
+  const columns = [...(columnsRead(query)[entry] ?? [0])]
+  if (columns.some((column) => column <= 0) || access.descriptor.rowSecurity) return false
+  return EntryReader.make(access, index, new Map(columns.map((column) => [column, 0]))) !== undefined
 }
 
 /** Whether a page may come from a merge of the list's ranges, instead of a sort of all their rows. */

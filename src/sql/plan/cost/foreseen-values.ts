@@ -86,6 +86,7 @@ function quietly<T>(types: TypeContext, work: () => T): T | undefined {
 
 /** Compiles it apart from the plan, which must not record its calls. The code returns undefined for NULL and for errors. */
 export function codeOf({ builder, query }: PlanScope, { expr }: Foreseen): OfValues<Value> {
+  if (builder.isGeneric && contains(expr, 'param')) return () => undefined
   if (expr.kind === 'param') return (p) => p[expr.number - 1] ?? undefined
   const { types } = builder.context
   const context = builder.context.reads === undefined ? builder.context : { ...builder.context, reads: undefined }

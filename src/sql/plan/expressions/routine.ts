@@ -1,6 +1,6 @@
 /**
- * User functions in SQL: each statement of the body is planned once per call site and run with the arguments as
- * parameters, in registers of its own. A set-returning one gives all rows of its last statement.
+ * User functions in SQL: each statement of the body is planned for its call site and for the settings that estimates read, and run with
+ * the arguments as parameters, in registers of its own. A set-returning one gives all rows of its last statement.
  *
  * Not here: functions in PL/pgSQL, and those in SQL that run other commands than queries (plpgsql/procedures.ts).
  */
@@ -8,6 +8,7 @@
 import {
   DbError,
   END,
+  knobs,
   ROW,
   requireOrderingThread,
   type Step,
@@ -106,6 +107,8 @@ class Body {
   /** What they were planned by. */
   #catalog: Catalog | undefined
   #locks: Plan['locks'] = []
+  /** The plans for this catalog, `statements` among them. */
+  #variants: (readonly Statement[])[] = []
 
   constructor({ builder }: PlanScope, f: FunctionDescriptor, results: readonly OutputType[]) {
     this.#builder = builder
@@ -123,7 +126,9 @@ class Body {
     const { session, tx } = x
     let locks = this.#locks
     for (let isLocked = this.isReady(x); !isLocked; isLocked = this.#catalog === session.catalog) {
-      if (this.#catalog !== session.catalog) this.#plan(session.catalog)
+      if (this.#catalog !== session.catalog) this.#variants = []
+      const isFull = this.#variants.length >= knobs.maxPlansPerStatement
+      this.statements = this.#variants.find(fitsSettings) ?? (isFull ? this.statements : this.#plan(session.catalog))
       locks = this.statements.flatMap((s) => locksFor(session, tx, s, args))
       for (const { key, mode } of locks)
         while (tx.lockTable(key, mode) === WAIT) {
@@ -137,19 +142,25 @@ class Body {
     for (const { key, mode } of locks) if (mode === rowExclusive) session.relyOn(Number(key))
   }
 
-  #plan(catalog: Catalog): void {
+  #plan(catalog: Catalog): readonly Statement[] {
     const f = this.#f
     const context = bodyContext(this.#builder.context, catalog, f)
     const queries =
       f.sqlBody?.statements.map((query) => bodyStatement(context, query)) ??
       bodyOf(f).map((node) => bindStatement(context, node))
-    this.statements = queries.map((query, i) =>
+    const statements = queries.map((query, i) =>
       planStatement(this.#builder, f, context, query, i, i === queries.length - 1 ? this.#results : undefined),
     )
-    this.#locks = this.statements.flatMap((s) => s.locks)
+    this.#variants.push(statements)
+    this.#locks = statements.flatMap((s) => s.locks)
     this.#catalog = catalog
-    if (this.statements.some((s) => s.builder.reuse === 'never')) this.#builder.reuse = 'never'
+    if (statements.some((s) => s.builder.reuse === 'never')) this.#builder.reuse = 'never'
+    return statements
   }
+}
+
+function fitsSettings(statements: readonly Statement[]): boolean {
+  return statements.every(({ builder }) => [...builder.assumptions.values()].every(({ holds }) => holds([])))
 }
 
 /** Binds the queries of a quoted SQL body. Other commands give undefined. */
@@ -219,7 +230,7 @@ function planStatement(
   }
   const builder = new PlanBuilder(context, (outer.borrower?.source ?? outer).tables, outer.rows)
   builder.borrower = outer.borrower
-  builder.runsWhole = true
+  builder.runsWhole = builder.isGeneric = true
   const { locks, prunable, functionBodies } = bounded(context, () => lockList(query, context.names.catalog, context))
   builder.functionBodies = functionBodies
   const planned = planQuery(builder, query, undefined)

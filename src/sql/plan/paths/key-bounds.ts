@@ -14,7 +14,7 @@ import { isIcu, isNondeterministic } from '../../catalog/collations.ts'
 import type { Eval } from '../../execute/execution.ts'
 import { familiesOf, operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Func } from '../../query.ts'
-import { arrayOf } from '../../types/container/array.ts'
+import { arrayOf, type SqlArray } from '../../types/container/array.ts'
 import { boolOid, firstUserOid, textOid, varcharOid } from '../../types/oids.ts'
 import type { Value } from '../../types/type.ts'
 import { foldingOf, icuCollationOf, orderOf, ownCollationOf, usesCollation } from '../expressions/collation.ts'
@@ -93,10 +93,12 @@ function inKeyOrder({ expr: e, scope }: Condition, key: KeyColumn): boolean {
       ? [e.left[0], e.right[0]]
       : e.kind === 'func' && usesCollation(scope, e.func)
         ? e.args
-        : undefined
+        : e.kind === 'anyall' && usesCollation(scope, e.func)
+          ? [e.left, e.right]
+          : undefined
   if (sides === undefined || orderOf(scope, sides) === undefined)
     return key.icuOrder === undefined && key.pivots === undefined
-  return key.icuOrder !== undefined && key.icuOrder === icuCollationOf(scope, sides)
+  return e.kind !== 'anyall' && key.icuOrder !== undefined && key.icuOrder === icuCollationOf(scope, sides)
 }
 
 function candidateBounds(rel: Rel, condition: Condition, key: KeyColumn): Bound[] {
@@ -145,11 +147,12 @@ function candidateBounds(rel: Rel, condition: Condition, key: KeyColumn): Bound[
 /** @param type the key's, which stands to the left of the operator */
 function compared(condition: Condition, type: number, operator: number, value: Expr, list: boolean): Bound[] {
   const family = familiesOf(operator).find((f) => f.method === 403)
-  if (family === undefined || !sameKeys(type, family.left) || (list && family.strategy !== equal)) return []
+  if (family === undefined || !sameKeys(type, family.left)) return []
   const { strategy, left, right } = family
   const bound: Bound = { strategy, value, condition, exact: true, list }
   const bytes = (oid: number) => typeOf(condition.scope, oid).length
-  if (sameKeys(left, right) || (isInteger(left) && bytes(left) > bytes(right))) return [bound]
+  if (sameKeys(left, right) || (isInteger(left) && bytes(left) > bytes(right)))
+    return [list && strategy !== equal ? loosestOf(bound, type) : bound]
   if (isInteger(left) && strategy === equal) return [{ ...bound, convert: integerKey(left) }]
   if (list) return []
   const ends = strategy === equal ? [atLeast, atMost] : [strategy < equal ? atMost : atLeast]
@@ -157,6 +160,18 @@ function compared(condition: Condition, type: number, operator: number, value: E
     const convert = nearestKey(left, right, end === atMost)
     return convert === undefined ? [] : [{ ...bound, strategy: end, exact: false, convert }]
   })
+}
+
+/** `< ANY (list)` is bounded by the greatest item, and `> ANY (list)` by the least. */
+function loosestOf(bound: Bound, oid: number): Bound {
+  const type = typeOf(bound.condition.scope, oid)
+  const sign = bound.strategy < equal ? 1 : -1
+  const convert: Convert = ({ items }: SqlArray) =>
+    items.reduce(
+      (best, item) => (best === null || (item !== null && sign * type.compare(item, best) > 0) ? item : best),
+      null,
+    )
+  return { ...bound, list: false, exact: false, convert }
 }
 
 const prefixFunctions = new Map([

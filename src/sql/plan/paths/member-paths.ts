@@ -18,6 +18,7 @@ import { storageSpan } from '../../execute/tables.ts'
 import { type Condition, type Rel, subset } from '../joins/rel.ts'
 import { registerTypes, sortKeys } from '../plan-query.ts'
 import { built, cheapest, lookupCost, type Order, type Path, relationPaths, sortCost } from './access-path.ts'
+import { exclusionOf } from './constraint-exclusion.ts'
 import { sortsAs } from './key-bounds.ts'
 import type { Member } from './members.ts'
 import { atPlanning, atScan, beforeLocks, latestTest, pruningOf } from './partition-pruning.ts'
@@ -40,7 +41,10 @@ export function memberPaths(
   if (pruning !== undefined) probe('partitionPruning')
   const filter = pruning?.filter(usable)
   const byOid = new Map(members.map((member) => [member.seen.descriptor.oid, member]))
-  const possible = pruning?.leaves(undefined, filter!, atPlanning).flatMap(({ oid }) => byOid.get(oid) ?? []) ?? members
+  const excludes = table.partitioning === undefined && knobs.partitionPruning
+  const possible =
+    pruning?.leaves(undefined, filter!, atPlanning).flatMap(({ oid }) => byOid.get(oid) ?? []) ??
+    members.filter((member) => !(excludes && exclusionOf(rel, member, usable).excludes(undefined)))
   const wanted = order?.keys.length && (order.goal !== undefined || possible.length === 1) ? order : undefined
   const ways = possible.map(
     ({ seen }) => [seen.descriptor.oid, relationPaths(rel, usable, available, seen, wanted)] as const,
@@ -65,6 +69,11 @@ export function memberPaths(
       (latest > atPlanning ? leaves(x, beforeLocks) : [...planned]).flatMap((oid) => (planned.has(oid) ? { oid } : [])),
     )
     const scans = new Map((isReversed ? parts.toReversed() : parts).map(([oid, path]) => [oid, built(path)]))
+    const exclusions = (excludes ? [...scans] : []).map(
+      ([oid, scan]) => [scan, exclusionOf(rel, byOid.get(oid)!, usable)] as const,
+    )
+    if (exclusions.some(([, { needsExecution }]) => needsExecution))
+      return combine(scans, (x) => exclusions.flatMap(([scan, exclusion]) => (exclusion.excludes(x) ? [] : scan)))
     if (scans.size === 1 && latest <= atPlanning) return [...scans.values()][0]
     return combine(
       scans,

@@ -157,7 +157,7 @@ for (const nodes of [1, 3])
         with (autovacuum_enabled = false); insert into ${name} select i, ${k}, i from generate_series(1, ${rows}) i; analyze ${name};`
       // ANALYZE sees distinct keys in `a` and `b`, which then become equal. The planner cannot see that `c` matches only one row of `b`.
       await client.script(`${table('a', 3000, 'i')} ${table('b', 3000, 'i')} ${table('c', 30_000, '3000 + i % 3000')}
-        update a set k = 1; update b set k = 1;
+        ${table('wide', 150_000, 'i')} update a set k = 1; update b set k = 1;
         create sequence calls; set lattice.slow_query_threshold = -1`)
     })
     after(() => cluster[Symbol.asyncDispose]())
@@ -199,6 +199,22 @@ for (const nodes of [1, 3])
       const [lines] = await run(t, `explain analyze select count(*) from ${exploding}`)
       assert.match(lines.join('\n'), /^Replanned .*\n {2}Restarts: 1\n/)
     })
+
+    // The planner expects a third of the series. Reading all of `wide` is at least 150 units of work.
+    const few = '(select g from generate_series(1, 600000) g where g <= 5) few'
+    for (const from of [
+      `${few} join wide on wide.id = g`,
+      `${few} left join wide on wide.id = g`,
+      `${few} where exists (select from wide where wide.id = g and wide.n > 0)`,
+      `${few.replace('600000', '60000')} join wide on wide.id = g`,
+    ])
+      test(`a hash join with a tiny side gives way to lookups: ${from}`, async (t) => {
+        const sql = `select count(*), sum(g)${from.includes('join') ? ' + 0 * sum(wide.n)' : ''} as sum from ${from}`
+        assert.match((await run(t, `explain ${sql}`))[0].join(), /Hash.* Join/)
+        const [rows, work] = await run(t, sql)
+        assert.deepEqual(rows, ['5,15'])
+        assert.ok(work < 90, `${work}`)
+      })
 
     test('a query with a volatile call never starts again', async (t) => {
       const sql = `select nextval('calls') union all select count(*) from ${exploding} where a.id <= 100`

@@ -154,6 +154,8 @@ export const plannerKnobs = {
   minFeedbackWork: threshold(25, 0),
   /** Rows that a query holds back, so that it can still start again with another plan. */
   maxReplanHeldRows: threshold(128, 1, 3),
+  /** For so many rows that a hash join expects to hash, it first reads one of the other side. */
+  hashedRowsPerPeekedRow: threshold(64, 0.1),
   /** Bounds the planning work that feedback causes for one statement. */
   maxFeedbackCorrections: threshold(8, 1),
   /** A plan that feedback has made is compared with its predecessor for so many runs. */

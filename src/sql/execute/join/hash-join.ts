@@ -4,7 +4,7 @@
  *
  * Not here: a table that outgrows its memory (join-batches.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
@@ -13,13 +13,14 @@ import { Arena } from '../vector/arena.ts'
 import { BareBatch, type Batch, Selection } from '../vector/batch.ts'
 import { JoinedBatch } from '../vector/column-store.ts'
 import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
-import { BatchReader, RowCursor } from '../vector/rows.ts'
+import { RowCursor } from '../vector/rows.ts'
 import { isPlain } from '../vector/term.ts'
 import { constantVector } from '../vector/vector.ts'
 import { workOf } from '../work.ts'
 import { HashedRows } from './hashed-rows.ts'
 import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
 import { JoinBatches, type JoinSide } from './join-batches.ts'
+import { PeekingReader } from './peeking-reader.ts'
 
 export interface HashJoinOptions {
   readonly keys: readonly JoinKey[]
@@ -37,7 +38,7 @@ export interface HashJoinOptions {
 }
 
 interface Side {
-  readonly reader: BatchReader
+  readonly reader: PeekingReader
   readonly keys: readonly KeyPart[]
   readonly types: readonly Type[]
 }
@@ -96,7 +97,7 @@ export class HashJoin extends Join {
       const keys = this.keys.map((key) => key[name])
       const isOrdered = name === 'right' && keys.every(isPlain) ? () => false : hasEffects
       return {
-        reader: new BatchReader(this[name], new Set(registers), isOrdered),
+        reader: new PeekingReader(this[name], new Set(registers), isOrdered),
         keys,
         types: keys.map((k) => k.type),
       }
@@ -115,8 +116,11 @@ export class HashJoin extends Join {
   /** Returns END when the phase is over. */
   #peek(x: Execution): Step {
     const { reader } = this.#left
-    const step = reader.nextBatch(x)
+    // While the query can take another plan, it pays to know that lookups for the left rows would beat the table.
+    const built = Number.isFinite(x.workLimit + this.expectedRight) ? this.expectedRight : 0
+    const step = reader.peek(x, this.leftKept, built / knobs.hashedRowsPerPeekedRow, built * workOf.vectorRow)
     if (step === ROW) {
+      if (reader.total !== undefined) this.endLeft(x, this.left, reader.total)
       this.#hasPeeked = true
       this.#startBuild(x)
     } else if (step === END) {

@@ -34,8 +34,8 @@ export interface JoinEstimate {
 export class JoinCounts {
   /** A hash of the joins' order and methods. */
   shape = 0
-  /** Of the costliest join. */
-  cost = 0
+  #joinCost = 0
+  #countedCost = 0
   readonly #applied: Corrections | undefined
   readonly #joins: { readonly join: Join; readonly estimate: JoinEstimate }[] = []
 
@@ -48,6 +48,20 @@ export class JoinCounts {
     return this.#joins.length
   }
 
+  /** Of the costliest join, without the relations that an earlier plan has read to their end. Their costs may be overestimates. */
+  get cost(): number {
+    return this.#joinCost - this.#countedCost
+  }
+
+  /** Returns `build` for a relation's path. */
+  withCounted(signature: number | undefined, cost: number, build: () => Operator): () => Operator {
+    if (signature === undefined || !this.#applied?.has(signature)) return build
+    return () => {
+      this.#countedCost += cost
+      return build()
+    }
+  }
+
   /** Call it for the inputs of a join first. Returns the operator. */
   watch(operator: Operator, estimate: JoinEstimate): Operator {
     const join = operator instanceof Filter ? operator.input : operator
@@ -56,7 +70,7 @@ export class JoinCounts {
     // A cached plan must not keep the paths alive.
     const of = ({ rows, signature }: Input): Input => ({ rows, signature })
     this.#joins.push({ join, estimate: { ...estimate, left: of(left), right: right && of(right) } })
-    this.cost = Math.max(this.cost, estimate.cost)
+    this.#joinCost = Math.max(this.#joinCost, estimate.cost)
     for (const part of [left.signature ?? 0, ...edges, join.readsRightOnce ? 1 : 0, join.type.length])
       this.shape = Math.imul(this.shape ^ part, 0x9e37_79b1) + 1
     return operator

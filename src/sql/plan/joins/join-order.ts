@@ -194,7 +194,9 @@ function single(item: Item, own: readonly Condition[], outer: ReadonlySet<Rel>):
   // Fractions of a row, mostly from correlated conditions, would make every later join look free. The results of joins keep
   // theirs, or their estimates would depend on the join order.
   const rows = outer.size > 0 ? path.rows : Math.max(1, path.rows)
-  return { ...path, rows: item.builder.observed.rows(signature, rows), signature, rels: item.rels }
+  const { observed } = item.builder
+  const build = observed.joins.withCounted(signature, inputCost(path), () => path.build())
+  return { ...path, rows: observed.rows(signature, rows), signature, rels: item.rels, build }
 }
 
 /** For each item the conditions on its relations alone, and on what is known from outside. */

@@ -190,6 +190,7 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
         const join = hashJoin(type, left, built(alone), keys, rest, builder)
         join.spills &&= !inMemory
         join.peeks = true
+        join.expectedRight = alone.rows
         return join
       }
       return { rows, ordered: inMemory, startup: alone.cost, cost: hashCost, build }

@@ -74,8 +74,8 @@ test('an index that covers the query serves a wider range', async () => {
   const { db } = node
   await db.script(`create table deal as select g as id, g % 1000 as firm, g as amount from generate_series(1, 30000) g;
     create index on deal (firm); analyze deal`)
-  assert.match(await textOf(db, 'explain select count(*) from deal where firm < 100'), /Index Only Scan/)
-  assert.match(await textOf(db, 'explain select sum(amount) from deal where firm < 100'), /Seq Scan/)
+  assert.match(await textOf(db, 'explain select count(*) from deal where firm < 50'), /Index Only Scan/)
+  assert.match(await textOf(db, 'explain select sum(amount) from deal where firm < 50'), /Seq Scan/)
 })
 
 for (const language of ['sql', 'plpgsql'])

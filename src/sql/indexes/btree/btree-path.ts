@@ -49,6 +49,8 @@ import { columnsRead } from '../../plan/unread-columns.ts'
 import { CollatedScan } from './collated-scan.ts'
 
 const fetchCost = 0.03
+/** Estimate: reading the columns out of an entry. */
+const entryCost = 0.006
 /** Estimate: fetching fewer rows costs less than finding out that the index covers the query. */
 const minCoveredRows = 100
 /** The processor's caches hold about this many rows. Each tenfold of it adds the cost of a cached lookup again. */
@@ -147,7 +149,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
   const penalty = rel.scope.builder.penalty('indexscan')
   const misses = 1 + Math.log10(Math.max(1, total / cachedRows))
   const fetches = way !== undefined && (unique || selected < minCoveredRows || !isCovering(request, index))
-  const perRow = !fetches ? rowCost * 1.2 : rowCost + fetchCost * misses
+  const perRow = way === undefined ? rowCost * 1.2 : rowCost + (fetches ? fetchCost * misses : entryCost)
   const reads = {
     rounds: fetches ? 2 : 1,
     keys: (unique ? lookups : 0) + (fetches ? selected : 0),

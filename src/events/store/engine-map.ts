@@ -391,22 +391,31 @@ function checkKey(length: number): void {
   throw new DbError('program_limit_exceeded', `a key of ${length} bytes is above the limit of ${maxKeyBytes}`)
 }
 
-/** Copies a batch into one piece of memory, of which the entries are views. */
+/** Copies a batch into one piece of memory, of which the entries are views. Entries that lie side by side are copied together. */
 function takeEntries(batch: EntryBatch, prefixLength: number, out: Entry[]): void {
+  const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, count } = batch
   let size = 0
-  for (let i = 0; i < batch.count; i++) {
-    size += batch.keyEnd[i] - batch.keyStart[i] - prefixLength + batch.valueEnd[i] - batch.valueStart[i]
-  }
+  for (let i = 0; i < count; i++) size += keyEnd[i] - keyStart[i] + valueEnd[i] - valueStart[i]
   const copy = new Uint8Array(size)
+  const { buffer } = copy
   let at = 0
-  for (let i = 0; i < batch.count; i++) {
-    const { bytes } = batch.slabs[batch.slab[i]]
-    const key = at
-    copyBytes(bytes, batch.keyStart[i] + prefixLength, batch.keyEnd[i], copy, at)
-    at += batch.keyEnd[i] - batch.keyStart[i] - prefixLength
-    const value = at
-    copyBytes(bytes, batch.valueStart[i], batch.valueEnd[i], copy, at)
-    at += batch.valueEnd[i] - batch.valueStart[i]
-    out.push({ key: copy.subarray(key, value), value: copy.subarray(value, at) })
+  // The stretch that has yet to be copied. It ends at `at`.
+  let [from, start, end] = [0, 0, 0]
+  const flush = (): void => copyBytes(slabs[from].bytes, start, end, copy, at - (end - start))
+  const take = (source: number, first: number, last: number): void => {
+    if (source !== from || first !== end) {
+      flush()
+      from = source
+      start = first
+    }
+    end = last
+    at += last - first
   }
+  for (let i = 0; i < count; i++) {
+    const key = new Uint8Array(buffer, at + prefixLength, keyEnd[i] - keyStart[i] - prefixLength)
+    take(slab[i], keyStart[i], keyEnd[i])
+    out.push({ key, value: new Uint8Array(buffer, at, valueEnd[i] - valueStart[i]) })
+    take(slab[i], valueStart[i], valueEnd[i])
+  }
+  flush()
 }

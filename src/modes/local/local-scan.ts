@@ -5,11 +5,14 @@
  *
  * Not here: where pages come from (row-source.ts).
  */
-import { DbError, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, END, knobs, probe, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { Column, RelationDescriptor } from '../../sql/catalog/descriptors.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
-import type { Condition } from '../../sql/execute/operators/basic.ts'
+import type { Execution, NodeDescription } from '../../sql/execute/execution.ts'
+import type { Arena } from '../../sql/execute/vector/arena.ts'
+import { BareBatch, type Batch } from '../../sql/execute/vector/batch.ts'
+import { newValues, valueVector } from '../../sql/execute/vector/vector.ts'
 import { portableContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
+import { PagedScan, type PagedScanOptions } from '../paged-scan.ts'
 import type { IndexSearch } from './index-search.ts'
 import type { TermRange } from './local-index.ts'
 import type { LocalSession } from './local-session.ts'
@@ -24,14 +27,11 @@ import { eventPages, type FoundRow, groupPages, mergedPages, type RowPages, rows
 const rowKeyColumn = -101
 const tableoidColumn = -6
 
-export interface LocalScanOptions {
+export interface LocalScanOptions extends PagedScanOptions {
   readonly table: RelationDescriptor
   /** Name of the event database; of a view that of the view. */
   readonly store: string
   readonly alias: string
-  /** Register of each column read, by attribute number. */
-  readonly registers: ReadonlyMap<number, number>
-  readonly filter: Condition | undefined
   /** The keys to look up; undefined: all rows are read. */
   readonly keys: { readonly values: (x: Execution) => readonly Value[]; readonly text: string } | undefined
   readonly index: IndexSearch | undefined
@@ -84,9 +84,10 @@ function withOwnRows(
   }
 }
 
-export class LocalScan extends Operator {
-  readonly options: LocalScanOptions
+export class LocalScan extends PagedScan<LocalScanOptions> {
   readonly #columns: number[]
+  /** The key's attribute number if it is read, and otherwise 0. */
+  readonly #keyColumn: number
   readonly #merging: boolean
   #json: RowJson | undefined
   /** Identifies the session that `#json` serves. */
@@ -96,28 +97,22 @@ export class LocalScan extends Operator {
   #at = 0
   #pending: Promise<void> | undefined
   #error: { readonly value: unknown } | undefined
-  /** After a suspended condition: the same row is tested again. */
-  #held = false
   #started = false
-  #count = 0
   readonly #values: Value[] = []
 
   constructor(options: LocalScanOptions) {
-    super()
-    this.options = options
+    super(options)
     this.#columns = [...options.registers.keys()].filter((c) => c > 0)
+    this.#keyColumn = this.#columns.find((number) => number === options.key?.column.number) ?? 0
     this.#merging = isMerging(options.table)
   }
 
-  produces(): readonly number[] {
-    return [...this.options.registers.values()]
+  protected get isLong(): boolean {
+    return this.options.keys === undefined && this.options.index === undefined
   }
-  override get rowFilter(): { readonly eval: Eval } | undefined {
-    return this.options.filter
-  }
-  require(): void {}
 
   open(): void {
+    super.close()
     this.#started = false
   }
 
@@ -137,7 +132,6 @@ export class LocalScan extends Operator {
     local.writes.noteScan(store)
     this.#page = []
     this.#at = 0
-    this.#held = false
     this.#error = undefined
     this.#pages = undefined
     if (texts?.length === 0) this.#pages = async () => undefined
@@ -178,28 +172,8 @@ export class LocalScan extends Operator {
     this.#error = error
   }
 
-  next(x: Execution): Step {
+  protected fill(x: Execution): Step {
     if (!this.#started) this.#start(x)
-    const { filter } = this.options
-    for (;;) {
-      if (!this.#held) {
-        const step = this.#row(x)
-        if (step !== ROW) return step
-        if ((++this.#count & 1023) === 0 && x.spent) {
-          this.#held = true
-          return YIELD
-        }
-      }
-      this.#held = false
-      if (filter === undefined) return ROW
-      this.#held = filter.suspends
-      const pass = filter.eval(x)
-      this.#held = false
-      if (pass === true) return ROW
-    }
-  }
-
-  #row(x: Execution): Step {
     for (;;) {
       if (this.#pending !== undefined) {
         const pending = this.#pending
@@ -207,16 +181,7 @@ export class LocalScan extends Operator {
         return WAIT
       }
       if (this.#error !== undefined) throw this.#error.value
-      if (this.#at < this.#page.length) {
-        const found = this.#page[this.#at++]
-        if ('values' in found) return this.#show(x, found.key, valuesAs(this.#json!, found)!)
-        const { key, row } = found
-        this.#json!.decode(key, row, this.#columns, this.#values)
-        const own = this.options.key
-        if (own !== undefined && this.options.registers.has(own.column.number))
-          this.#values[own.column.number - 1] = this.#json!.keyValue(key)
-        return this.#show(x, key, this.#values)
-      }
+      if (this.#at < this.#page.length) return ROW
       if (this.#pages === undefined) return END
       this.#read(x, this.#nextPage(this.#pages))
     }
@@ -229,17 +194,45 @@ export class LocalScan extends Operator {
     this.#at = 0
   }
 
-  #show(x: Execution, key: string, values: readonly Value[]): Step {
+  /** Returns a row's values by attribute number − 1, valid until the next call. */
+  #valuesOf(found: ScanRow): readonly Value[] {
+    if ('values' in found) return valuesAs(this.#json!, found)!
+    this.#json!.decode(found.key, found.row, this.#columns, this.#values)
+    if (this.#keyColumn > 0) this.#values[this.#keyColumn - 1] = this.#json!.keyValue(found.key)
+    return this.#values
+  }
+
+  protected takeRows(x: Execution, most: number, arena: Arena): Batch {
+    const numbers = this.#columns
+    const size = Math.min(most, this.#page.length - this.#at)
+    const columns = numbers.map(() => newValues(size))
+    let count = 0
+    try {
+      for (; count < size; count++, this.#at++) {
+        const values = this.#valuesOf(this.#page[this.#at])
+        for (let k = 0; k < numbers.length; k++) columns[k][count] = values[numbers[k] - 1] ?? null
+      }
+    } catch (error) {
+      // A value that does not fit is an error only if the consumer gets as far.
+      if (count === 0) throw error
+    }
+    const vectors = columns.map((values) => valueVector(count < size ? values.slice(0, count) : values))
+    return new BareBatch(count, arena, x.r).with(this.produces(), vectors)
+  }
+
+  protected takeRow(x: Execution): void {
+    const found = this.#page[this.#at++]
+    const values = this.#valuesOf(found)
     for (const [column, register] of this.options.registers) {
       if (column > 0) x.r[register] = values[column - 1] ?? null
-      else if (column === rowKeyColumn) x.r[register] = encoder.encode(key)
+      else if (column === rowKeyColumn) x.r[register] = encoder.encode(found.key)
       else if (column === tableoidColumn) x.r[register] = this.options.table.oid
       else x.r[register] = null
     }
-    return ROW
   }
 
-  close(): void {
+  override close(): void {
+    super.close()
     this.#pending = undefined
     this.#pages = undefined
     this.#page = []

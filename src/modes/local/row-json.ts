@@ -18,6 +18,7 @@ import { portableContext, type Type, type TypeContext, type Value } from '../../
 import { fromExactJson, toExactJson, withoutDomains } from './exact-json.ts'
 import { isMerging } from './local-table.ts'
 import { memberName } from './member-names.ts'
+import { StoredAnswer } from './stored-answer.ts'
 
 interface Member {
   readonly column: Column
@@ -26,6 +27,8 @@ interface Member {
   readonly name: string
   readonly quoted: string
   readonly exactName: string
+  /** `name`, as a stored answer has it. */
+  readonly stored: Uint8Array
   /** Its JSON numbers survive JSON.parse if they are safe integers, or in any case. */
   readonly numbers: 'integers' | 'all' | undefined
   readonly missing: Value
@@ -66,7 +69,18 @@ export class RowJson {
       const name = memberName(table, column.name)
       const numbers = /^int[248]$/.test(type.name) ? 'integers' : /^float[48]$/.test(type.name) ? 'all' : undefined
       const form = jsonForm(column.type, this.#context)
-      return { column, type, form, name, quoted: quoteJson(name), exactName: `$exact:${name}`, numbers, missing }
+      const stored = StoredAnswer.nameOf(name)
+      return {
+        column,
+        type,
+        form,
+        name,
+        stored,
+        quoted: quoteJson(name),
+        exactName: `$exact:${name}`,
+        numbers,
+        missing,
+      }
     })
   }
 
@@ -162,16 +176,17 @@ export class RowJson {
 
   /** Sets the values of some columns, by attribute number − 1. Throws data_exception for one that does not fit. */
   decode(key: string, row: RowText, columns: readonly number[], into: Value[]): void {
-    const object = row instanceof Uint8Array ? parsed(row) : row.row
+    const object = row instanceof Uint8Array ? parsed(row) : row instanceof StoredAnswer ? row : row.row
     let sources: readonly Source[] | undefined
     for (const number of columns) {
       const m = this.#members[number - 1]
       if (m === undefined) continue
-      const value = Object.hasOwn(object, m.name) ? object[m.name] : undefined
+      const value = object instanceof StoredAnswer ? object.member(m.stored) : own(object, m.name)
       const text = plainText(value, m)
       try {
         if (value === undefined) into[number - 1] = m.missing
-        else if (value === null && !Object.hasOwn(object, m.exactName)) into[number - 1] = null
+        else if (value === null && own(object instanceof StoredAnswer ? object.row : object, m.exactName) === undefined)
+          into[number - 1] = null
         else if (text !== undefined) into[number - 1] = m.type.parse(text, m.column.typmod, this.#context)
         else into[number - 1] = this.#read((sources ??= textsOf(row).map(toSource)), m)
       } catch (error) {
@@ -216,6 +231,9 @@ export class RowJson {
       : fromExactJson(JSON.parse(text), type, column.typmod, this.#context)
   }
 }
+
+const own = (object: Readonly<Record<string, unknown>>, name: string): unknown =>
+  Object.hasOwn(object, name) ? object[name] : undefined
 
 const toSource = (text: string): Source => ({ text, node: readJsonText(text) })
 

@@ -8,8 +8,10 @@ import { knobs } from '../../base/index.ts'
 import { type RowAnswer, rowsViewName } from '../../events/local-tables/rows-view.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import type { Views } from '../../events/store/views/index.ts'
+import { decodeAnswer } from '../../events/store/views/view-record.ts'
 import type { OpenTable } from './local-tables.ts'
 import type { RowText } from './row-json.ts'
+import { StoredAnswer } from './stored-answer.ts'
 
 export interface FoundRow {
   readonly key: string
@@ -58,7 +60,22 @@ export function groupPages({ views }: OpenTable, view: string, bound: number | u
 
 /** Rows of a merging table, those that live. */
 export function mergedPages({ views }: OpenTable, bound: number | undefined): RowPages {
-  return entryPages(views, rowsViewName, bound, living)
+  if (bound !== undefined) return entryPages(views, rowsViewName, bound, living)
+  let behind: string | undefined
+  let ended = false
+  return async () => {
+    if (ended) return undefined
+    const found = await views.records(rowsViewName, behind, knobs.localPageRows)
+    ended = found.length < knobs.localPageRows
+    behind = found.at(-1)?.key
+    const rows: FoundRow[] = []
+    for (const { key, record } of found) {
+      const row = StoredAnswer.of(record)
+      if (row === undefined) rows.push(...living(key, decodeAnswer(record)))
+      else rows.push({ key, row })
+    }
+    return rows
+  }
 }
 
 function entryPages(

@@ -4,11 +4,15 @@ import { deletion, rangeDeletion } from '../../replication/quorum/index.ts'
 import { rowExpiry, rowKey } from '../../sql/bind/scope.ts'
 import { optionOf } from '../../sql/catalog/table-traits.ts'
 import { formatExpiry } from '../../sql/copy/row-expiry.ts'
-import { type Eval, type Execution, type NodeDescription, Operator } from '../../sql/execute/execution.ts'
+import type { Execution, NodeDescription } from '../../sql/execute/execution.ts'
 import { relationOf } from '../../sql/execute/scan/scan.ts'
 import { isDry, requireRealRun } from '../../sql/execute/speculation.ts'
 import type { IndexAccess } from '../../sql/execute/tables.ts'
+import type { Arena } from '../../sql/execute/vector/arena.ts'
+import type { Batch } from '../../sql/execute/vector/batch.ts'
+import { PagedScan, type PagedScanOptions } from '../paged-scan.ts'
 import { indexSpans, type KeySearch, partitionSpans, rowKeys, tokenSpans } from './key-search.ts'
+import { RowsBatch } from './plain-rows.ts'
 import { PrefetchedLookups } from './prefetched-lookups.ts'
 import { quorumSession } from './quorum-session.ts'
 import { keyCodec, maxKeyBytes, type RowCodec } from './row-codec.ts'
@@ -16,7 +20,7 @@ import { type Pages, type Row, RowReader, type RowSpan } from './row-reader.ts'
 
 export type ScanKind = 'key' | 'partition' | 'token' | 'index'
 
-export interface QuorumScanOptions {
+export interface QuorumScanOptions extends PagedScanOptions {
   readonly kind: ScanKind
   readonly codec: RowCodec
   readonly index?: IndexAccess
@@ -26,8 +30,6 @@ export interface QuorumScanOptions {
   /** The scan feeds a DELETE of everything that it covers, also of rows that the replicas asked do not have yet. */
   readonly deletes: boolean
   readonly alias: string
-  readonly registers: ReadonlyMap<number, number>
-  readonly filter: { readonly eval: Eval; readonly text: string; readonly suspends: boolean } | undefined
 }
 
 const names: Record<ScanKind, string> = {
@@ -41,8 +43,7 @@ const tableoidColumn = -6
 const manyTombstones = 10_000
 const noRows: readonly Row[] = []
 
-export class QuorumScan extends Operator {
-  readonly options: QuorumScanOptions
+export class QuorumScan extends PagedScan<QuorumScanOptions> {
   readonly #byColumn: (number | undefined)[] = []
   readonly #key: number | undefined
   readonly #tableoid: number | undefined
@@ -54,27 +55,14 @@ export class QuorumScan extends Operator {
   #ended = false
   #pending: Promise<void> | undefined
   #failure: { readonly error: unknown } | undefined
-  /** The filter was suspended, so the same row is tested again. */
-  #held = false
   #warned = false
 
   constructor(options: QuorumScanOptions) {
-    super()
-    this.options = options
+    super(options)
     for (const [column, register] of options.registers) if (column > 0) this.#byColumn[column] = register
     this.#key = options.registers.get(rowKey)
     this.#expiry = options.registers.get(rowExpiry.number)
     this.#tableoid = options.registers.get(tableoidColumn)
-  }
-
-  produces(): readonly number[] {
-    return [...this.options.registers.values()]
-  }
-
-  require(): void {}
-
-  override get rowFilter(): QuorumScanOptions['filter'] {
-    return this.options.filter
   }
 
   open(x: Execution): void {
@@ -90,26 +78,27 @@ export class QuorumScan extends Operator {
     )
   }
 
-  next(x: Execution): Step {
-    const { filter } = this.options
-    for (;;) {
-      if (!this.#held) {
-        const step = this.#at < this.#rows.length ? ROW : this.#fetch(x)
-        if (step !== ROW) return step
-        this.#load(x, this.#rows[this.#at++])
-      }
-      if (filter === undefined) return ROW
-      this.#held = filter.suspends
-      const passes = filter.eval(x)
-      this.#held = false
-      if (passes === true) return ROW
-    }
+  protected get isLong(): boolean {
+    return this.options.kind === 'token'
   }
 
-  #load(x: Execution, { key, record }: Row): void {
+  protected fill(x: Execution): Step {
+    return this.#at < this.#rows.length ? ROW : this.#fetch(x)
+  }
+
+  protected takeRows(x: Execution, most: number, arena: Arena): Batch {
+    const rows = this.#rows.slice(this.#at, this.#at + most)
+    this.#at += rows.length
+    if (x.session.cachedSettings.isDump) for (const { record } of rows) this.#loadExpiry(x, record.expires)
+    return new RowsBatch(rows, this.options.codec, this.#byColumn, x.r, arena)
+  }
+
+  protected takeRow(x: Execution): void {
+    const row = this.#rows[this.#at++]
+    const { record } = row
     const { codec } = this.options
     codec.decode(record, this.#byColumn, x.r)
-    if (this.#key !== undefined) x.r[this.#key] = key
+    if (this.#key !== undefined) x.r[this.#key] = row.key
     if (this.#tableoid !== undefined) x.r[this.#tableoid] = codec.table.descriptor.oid
     if (this.#expiry !== undefined || x.session.cachedSettings.isDump) this.#loadExpiry(x, record.expires)
   }
@@ -207,11 +196,12 @@ export class QuorumScan extends Operator {
     )
   }
 
-  close(): void {
+  override close(): void {
+    super.close()
     this.#reader = this.#pages = this.#pending = this.#failure = undefined
     this.#rows = noRows
     this.#at = 0
-    this.#ended = this.#held = this.#warned = false
+    this.#ended = this.#warned = false
   }
 
   describe(): NodeDescription {

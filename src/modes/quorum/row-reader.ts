@@ -3,6 +3,7 @@
  * without the deleted and expired ones. Filters, LIMIT and aggregates come after that.
  */
 import { knobs, sameBytes } from '../../base/index.ts'
+import { ByteReader } from '../../encoding/index.ts'
 import {
   afterRanges,
   type Consistency,
@@ -18,20 +19,17 @@ import {
   noParts,
   type Part,
   partitionKeyOf,
-  type RowRecord,
   replayed,
   rowSpace,
   shardPart,
   tableSpan,
 } from '../../replication/quorum/index.ts'
+import { PlainRow, type Row } from './plain-rows.ts'
 import type { QuorumSession } from './quorum-session.ts'
 import type { QuorumTable } from './quorum-table.ts'
 import { type QuorumWrite, withWrites } from './quorum-writes.ts'
 
-export interface Row {
-  readonly key: Uint8Array
-  readonly record: RowRecord
-}
+export type { Row }
 
 export interface RowSpan {
   readonly start: Uint8Array
@@ -115,16 +113,20 @@ export class RowReader {
         )
         rest = page.rest
         let head: Entry | undefined = partition && { key: partition, record: page.partition }
-        for (const [entries, isEnd] of withOwnKeys(page.entries, ownKeys, reverse, rest === undefined)) {
-          const all: readonly Entry[] = head === undefined ? entries : [head, ...entries]
-          const own = writes.length === 0 ? undefined : await this.#ownWrites(all.map(({ key }) => key))
-          const rows: Row[] = []
-          for (const { key, record } of all) this.#take(key, record, own, rows)
-          head = undefined
-          yield { rows, last: isEnd && rest === undefined && span === spans[spans.length - 1] }
-        }
+        const last = rest === undefined && span === spans[spans.length - 1]
+        if (page.encoded !== undefined && writes.length === 0)
+          yield { rows: this.#takeEncoded(head, page.encoded), last }
+        else
+          for (const [entries, isEnd] of withOwnKeys(page.entries, ownKeys, reverse, rest === undefined)) {
+            const all: readonly Entry[] = head === undefined ? entries : [head, ...entries]
+            const own = writes.length === 0 ? undefined : await this.#ownWrites(all.map(({ key }) => key))
+            const rows: Row[] = []
+            for (const { key, record } of all) this.#take(key, record, own, rows)
+            head = undefined
+            yield { rows, last: isEnd && last }
+          }
         // The next page may come from other replicas, whose purging is at another stage.
-        if (rest !== undefined) partition = partitionKeyOf(page.entries[page.entries.length - 1].key)
+        if (rest !== undefined) partition = partitionKeyOf(reverse ? rest.end : rest.start.subarray(0, -1))
       }
     }
   }
@@ -180,6 +182,25 @@ export class RowReader {
 
   #ownWrites(keys: readonly Uint8Array[]): Promise<OwnWrites> {
     return this.#session.writes.load(this.#table.descriptor.storage, keys.map(keyName), this.#statement)
+  }
+
+  #takeEncoded(head: Entry | undefined, encoded: Uint8Array): Row[] {
+    const session = this.#session
+    const rows: Row[] = []
+    if (head !== undefined) this.#take(head.key, head.record, undefined, rows)
+    let newest = 0
+    for (const read = new ByteReader(encoded); !read.done; ) {
+      // A partition's record has no live base, so it is never a plain row.
+      const row = this.#ranges.length === 0 ? PlainRow.read(read, this.#nowMicros) : undefined
+      if (row === undefined) this.#take(read.block(), read.block(), undefined, rows)
+      else {
+        newest = Math.max(newest, row.timestamp)
+        rows.push(row)
+      }
+    }
+    session.seen = Math.max(session.seen, newest)
+    session.newestBase = Math.max(session.newestBase, newest)
+    return rows
   }
 
   #take(key: Uint8Array, bytes: Uint8Array, own: OwnWrites, rows: Row[]): void {

@@ -4,7 +4,7 @@
  */
 import { sameBytes, successor } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
-import type { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { ByteReader, type ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
 import { type Consistency, firstUnmet, type Requirement, requirementsOf, unmetLevel } from './consistency.ts'
 import { gather, nearestQuorum, Shortfall, withRetries } from './gather.ts'
@@ -29,6 +29,8 @@ export interface PageRequest {
 export interface Page {
   /** Reconciled records in scan order, tombstones included. */
   readonly entries: readonly Entry[]
+  /** The same as `writeEntries` has them, if all replicas agreed. `entries` is then decoded on demand. */
+  readonly encoded?: Uint8Array
   /** The reconciled record of the request's `partition`. */
   readonly partition: Uint8Array
   /** The rest of the span; undefined at its end. */
@@ -38,9 +40,7 @@ export interface Page {
 interface ReplicaPage {
   readonly complete: boolean
   readonly partition: Uint8Array
-  readonly entries: readonly Entry[]
-  /** The next entry to merge. */
-  at: number
+  readonly encoded: Uint8Array
 }
 
 export class ReadCoordinator {
@@ -103,19 +103,16 @@ export class ReadCoordinator {
     const decode = (read: ByteReader): ReplicaPage => ({
       complete: read.u8() === 1,
       partition: read.block(),
-      entries: readEntries(read),
-      at: 0,
+      encoded: read.rest(),
     })
     return withRetries(io, level, 'read', async () => {
       const ring = replica.ringOf(start, request.table)!
       const placements = isIndex ? ring.placements : ring.between(rangeOf(start), lastRangeOf(request))
       const responses = await this.#ask(ring, placements, level, operations.scan, body, decode)
+      const pages = [...responses.values()]
+      if (pages.every((other) => isSamePage(pages[0], other))) return agreedPage(request, pages[0])
       const repairs = new Repairs(ring, [...responses.keys()])
-      const page = mergePages(
-        request,
-        [...responses.values()],
-        isIndex ? anyRecord : (key, records) => repairs.reconcile(key, records),
-      )
+      const page = mergePages(request, pages, isIndex ? anyRecord : (key, records) => repairs.reconcile(key, records))
       if (repairs.stale.size > 0) await this.#repair(ring, repairs, level)
       return page
     })
@@ -206,8 +203,39 @@ type Reconcile = (key: Uint8Array, records: readonly Uint8Array[]) => Uint8Array
 
 const anyRecord: Reconcile = (_key, records) => records.find(({ length }) => length > 0) ?? noBytes
 
+function isSamePage(a: ReplicaPage, b: ReplicaPage): boolean {
+  return (
+    a === b ||
+    (a.complete === b.complete && sameBytes(a.partition, b.partition) && Buffer.compare(a.encoded, b.encoded) === 0)
+  )
+}
+
+function agreedPage(request: PageRequest, { complete, partition, encoded }: ReplicaPage): Page {
+  const read = new ByteReader(encoded)
+  let last = 0
+  for (let isKey = true; !complete && !read.done; isKey = !isKey) {
+    if (isKey) last = read.at
+    const length = read.varint()
+    read.at += length
+  }
+  let entries: Entry[] | undefined
+  return {
+    get entries() {
+      return (entries ??= readEntries(new ByteReader(encoded)))
+    },
+    encoded,
+    partition,
+    rest: complete ? undefined : restAfter(request, new ByteReader(encoded, last).block()),
+  }
+}
+
+function restAfter({ start, end, reverse }: PageRequest, last: Uint8Array): Page['rest'] {
+  return reverse ? { start, end: last } : { start: successor(last), end }
+}
+
 /** Merges up to the last key that every replica has covered; beyond it, one of them may have more. */
-function mergePages(request: PageRequest, pages: readonly ReplicaPage[], reconcile: Reconcile): Page {
+function mergePages(request: PageRequest, responses: readonly ReplicaPage[], reconcile: Reconcile): Page {
+  const pages = responses.map((page) => ({ ...page, entries: readEntries(new ByteReader(page.encoded)), at: 0 }))
   const sign = request.reverse ? -1 : 1
   const partition =
     request.partition === undefined
@@ -233,10 +261,5 @@ function mergePages(request: PageRequest, pages: readonly ReplicaPage[], reconci
     }
     entries.push({ key, record: reconcile(key, records) })
   }
-  const last = entries[entries.length - 1].key
-  return {
-    entries,
-    partition,
-    rest: request.reverse ? { start: request.start, end: last } : { start: successor(last), end: request.end },
-  }
+  return { entries, partition, rest: restAfter(request, entries[entries.length - 1].key) }
 }

@@ -54,8 +54,8 @@ export interface RowRecord extends Stamp {
   readonly parts: readonly Part[]
 }
 
-const live = 1
-const expiring = 2
+export const liveFlag = 1
+export const expiringFlag = 2
 const hasGuard = 0x80
 
 export const noBytes = new Uint8Array(0)
@@ -68,8 +68,8 @@ export function decodeRecord(bytes: Uint8Array): RowRecord {
   const timestamp = read.i64()
   const writer = read.varint()
   const flags = read.u8()
-  const expires = flags & expiring ? read.i64() : 0
-  const cells = flags & live ? read.block() : undefined
+  const expires = flags & expiringFlag ? read.i64() : 0
+  const cells = flags & liveFlag ? read.block() : undefined
   if (read.done) return { timestamp, writer, cells, expires, parts: noParts }
   const parts: Part[] = []
   while (!read.done) {
@@ -95,7 +95,7 @@ export function encodeRecord({ timestamp, writer, cells, expires, parts }: RowRe
   out.reset()
   out.i64(timestamp)
   out.varint(writer)
-  out.u8((cells === undefined ? 0 : live) | (expires === 0 ? 0 : expiring))
+  out.u8((cells === undefined ? 0 : liveFlag) | (expires === 0 ? 0 : expiringFlag))
   if (expires !== 0) out.i64(expires)
   if (cells !== undefined) out.block(cells)
   for (const part of parts) {
@@ -161,8 +161,8 @@ export function newestAt(bytes: Uint8Array, view: DataView, start: number, end: 
   let at = start + 8
   while (bytes[at++] >= 0x80);
   const flags = bytes[at++]
-  if (flags & expiring) at += 8
-  if (flags & live) {
+  if (flags & expiringFlag) at += 8
+  if (flags & liveFlag) {
     let length = 0
     for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) length |= ((byte = bytes[at++]) & 0x7f) << shift
     at += length

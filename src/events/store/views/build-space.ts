@@ -65,6 +65,14 @@ export class BuildSpace {
     return out
   }
 
+  /** Returns the keys after `behind` with their encoded records. */
+  async storedRecords(behind: string | undefined, limit: number): Promise<{ key: string; record: Uint8Array }[]> {
+    const { to } = keys.kindRange(this.build, 's')
+    const start = keys.stateKey(this.build, behind ?? '')
+    const found = await this.map.scan({ from: behind === undefined ? start : successor(start), to, limit })
+    return found.map(({ key, value }) => ({ key: keys.keyOfState(key), record: value }))
+  }
+
   /** Keys changed after a change's number, oldest change first, with what they are now. */
   async changed(after: number, limit: number): Promise<{ sequence: number; key: string; record: KeyRecord }[]> {
     const { to } = keys.kindRange(this.build, 'f')

@@ -114,7 +114,12 @@ export function stateKey(build: number, key: string): Uint8Array {
   return out
 }
 export function keyOfState(bytes: Uint8Array): string {
-  return decoder.decode(bytes.subarray(head))
+  // A short ASCII key is made faster than the decoder is called.
+  let key = ''
+  let at = head
+  if (bytes.length <= head + 12)
+    for (; at < bytes.length && bytes[at] < 0x80; at++) key += String.fromCharCode(bytes[at])
+  return at === bytes.length ? key : decoder.decode(bytes.subarray(head))
 }
 
 export function keyedMark(build: number, kind: 'n' | 'k', key: string, mark: Mark): Uint8Array {

@@ -132,6 +132,8 @@ export interface Views {
   getAll(name: string, keys: readonly string[]): Promise<unknown[]>
   /** Keys with answers, in the order of their UTF-8. A view of one state has the key ''. Errors as of `get`. */
   entries(name: string, options: EntriesOptions & ReadOptions): Promise<{ key: string; value: unknown }[]>
+  /** As `entries`, but returns the stored key records (view-record.ts), also of keys without an answer. */
+  records(name: string, behind: string | undefined, limit: number): Promise<{ key: string; record: Uint8Array }[]>
   /**
    * What `get` would have answered. What is erased today counts as never received. Costs a fold from the nearest
    * snapshot that nothing later has come before. Errors: those of `get`; position_unknown; raise_exception (the view's code
@@ -312,6 +314,10 @@ class StoredViews implements Views {
   async getAll(name: string, keys: readonly string[]): Promise<unknown[]> {
     const { space } = await this.#view(name).answering(true)
     return space.answers(keys)
+  }
+
+  async records(name: string, behind: string | undefined, limit: number) {
+    return (await this.#view(name).answering(true)).space.storedRecords(behind, limit)
   }
 
   async entries(name: string, { from, behind, limit, asOf, wait = true }: EntriesOptions & ReadOptions) {

@@ -193,6 +193,7 @@ export const executorKnobs = {
 
 export const executorProbes = [
   'denseFetch',
+  'batchedLookups',
   'collatedKeysAbbreviated',
   'distinctParentChecks',
   'keyBatchAbandoned',

@@ -11,6 +11,7 @@ import { Filter } from '../execute/operators/basic.ts'
 import { LateRegisters } from '../execute/operators/rename.ts'
 import { Replanning } from '../execute/operators/replanning.ts'
 import { Sort } from '../execute/operators/sort.ts'
+import { IndexScan } from '../execute/scan/index-scan.ts'
 import { TableScan } from '../execute/scan/scan.ts'
 import { SystemScan } from '../execute/scan/sources.ts'
 import { isDry } from '../execute/speculation.ts'
@@ -41,7 +42,7 @@ export function instrument(roots: readonly Operator[], clock?: Clock, timing = t
     const open = operator.open.bind(operator)
     const own = operator instanceof LateRegisters ? operator.source : operator
     /** Counts the rows that batches drop. */
-    const rejecter = own instanceof Filter ? own : own instanceof TableScan ? own.options.batch : undefined
+    const rejecter = own instanceof TableScan ? own.options.batch : 'rejected' in own ? (own as Filter) : undefined
     let starting = true
     let running = false
     const timed = <T>(run: (x: Execution) => T, x: Execution): T => {
@@ -78,6 +79,14 @@ export function instrument(roots: readonly Operator[], clock?: Clock, timing = t
         if (step === ROW || step === END) starting = false
         return step
       }
+    if (own instanceof IndexScan) {
+      const lookUp = own.lookUp.bind(own)
+      own.lookUp = (x, ...rest) => {
+        const rows = timed(() => lookUp(x, ...rest), x)
+        if (!isDry(x)) c.loops += rows - 1
+        return rows
+      }
+    }
     operator.next = counted(operator.next.bind(operator), () => 1)
     operator.nextBatch = counted(operator.nextBatch.bind(operator), () => operator.batch!.count)
     const skip = operator.skip.bind(operator)

@@ -35,6 +35,8 @@ export interface LookaheadOptions {
 }
 
 export class Lookahead extends OneInput {
+  /** Set before the first `open` by a consumer that batches its reads by itself. */
+  isBypassed = false
   readonly #options: LookaheadOptions
   readonly #prefetch: PrefetchOptions<Execution>
   #registers: readonly number[] | undefined
@@ -72,10 +74,10 @@ export class Lookahead extends OneInput {
 
   override open(x: Execution): void {
     this.#clear()
-    this.#prefetcher = x.tx.prefetcher(this.#prefetch)
+    this.#prefetcher = this.isBypassed ? undefined : x.tx.prefetcher(this.#prefetch)
     this.#windows = this.#passed = 0
     this.#ended = false
-    this.#stopped = false
+    this.#stopped = this.isBypassed
     this.#failure = undefined
     this.input.open(x)
   }
@@ -83,6 +85,16 @@ export class Lookahead extends OneInput {
   /** The work is no longer wanted: the rows of the window, and then the input's, pass straight through. */
   stop(): void {
     this.#stopped = true
+  }
+
+  override get hasBatches(): boolean {
+    return this.isBypassed && this.input.hasBatches
+  }
+
+  override nextBatch(x: Execution): Step {
+    const step = this.input.nextBatch(x)
+    this.batch = this.input.batch
+    return step
   }
 
   #passThrough(x: Execution): Step {
@@ -137,6 +149,7 @@ export class Lookahead extends OneInput {
   override close(x: Execution): void {
     this.#clear()
     if (this.#rows.length > 0) this.#rows = []
+    this.batch = undefined
     this.input.close(x)
   }
 

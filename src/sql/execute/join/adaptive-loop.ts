@@ -1,42 +1,55 @@
 /** A nested loop that hands the rest of its left rows to a hash join once there are far more than the planner expected, or its lookups cost far more. */
 import { END, ROW, type Step } from '../../../base/index.ts'
-import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
 import { union } from '../operators/basic.ts'
 import { isDry } from '../speculation.ts'
-import { type Join, type LoopType, NestedLoop } from './join.ts'
+import { BatchOperator } from '../vector/batch-operator.ts'
+import { BatchLoop, type BatchLoopOptions } from './batch-loop.ts'
+import type { Join, LoopType } from './join.ts'
 
-/** The rows that an open operator has not returned yet. Its owner opens and closes it. */
-class Remainder extends Operator {
-  readonly #input: Operator
-  needed: ReadonlySet<number> = new Set()
+/** The left rows that a loop has not joined. The loop opens and closes their source. */
+class Remainder extends BatchOperator {
+  readonly #loop: BatchLoop
   rows = 0
   ended = false
 
-  constructor(input: Operator) {
+  constructor(loop: BatchLoop) {
     super()
-    this.#input = input
+    this.#loop = loop
+  }
+  override get hasBatches(): boolean {
+    return this.#loop.hasBatches
   }
   produces(): readonly number[] {
-    return this.#input.produces()
+    return this.#loop.left.produces()
   }
   require(needed: ReadonlySet<number>): void {
     this.needed = needed
   }
-  open(): void {}
-  next(x: Execution): Step {
-    const step = this.#input.next(x)
-    if (step === ROW) this.rows++
+  open(): void {
+    this.dropBatch()
+  }
+  override next(x: Execution): Step {
+    return this.hasBatches ? super.next(x) : this.#count(this.#loop.left.next(x), 1)
+  }
+  nextBatch(x: Execution): Step {
+    return this.#count(this.#loop.passLeft(x, this), this.batch?.count ?? 0)
+  }
+  #count(step: Step, rows: number): Step {
+    if (step === ROW) this.rows += rows
     this.ended = step === END
     return step
   }
-  close(): void {}
+  close(): void {
+    this.dropBatch()
+  }
   describe(): NodeDescription {
     return { name: 'Remainder' }
   }
 }
 
-export interface HashFallback {
+export interface HashFallback extends BatchLoopOptions {
   /** The number of left rows after which to switch. */
   readonly threshold: number
   /** The work of the lookups (../work.ts) after which to switch. */
@@ -46,7 +59,7 @@ export interface HashFallback {
   join(left: Operator, right: Operator): Join
 }
 
-export class AdaptiveLoop extends NestedLoop {
+export class AdaptiveLoop extends BatchLoop {
   readonly #remainder: Remainder
   readonly #hash: Join
   readonly #fallback: HashFallback
@@ -56,15 +69,15 @@ export class AdaptiveLoop extends NestedLoop {
   #switchedAfter: number | undefined
 
   constructor(type: LoopType, left: Operator, right: Operator, uses: ReadonlySet<number>, fallback: HashFallback) {
-    super(type, left, right, undefined, uses)
+    super(type, left, right, uses, fallback)
     this.#fallback = fallback
-    this.#remainder = new Remainder(left)
+    this.#remainder = new Remainder(this)
     this.#hash = fallback.join(this.#remainder, fallback.right)
     this.leftLimit = fallback.threshold
     this.workLimit = fallback.work
   }
   override get joinedLeftRows(): number {
-    return this.#hashing ? this.#switchedAfter! + this.#hash.joinedLeftRows : this.leftRows
+    return this.#hashing ? this.#switchedAfter! + this.#hash.joinedLeftRows : super.joinedLeftRows
   }
   override inputs(): readonly Operator[] {
     return this.#switchedAfter === undefined ? [this.left, this.right] : this.possibleInputs()
@@ -74,7 +87,7 @@ export class AdaptiveLoop extends NestedLoop {
   }
   override require(needed: ReadonlySet<number>): void {
     this.#hash.require(needed)
-    this.requireSides(needed, union(this.rightUses, this.#remainder.needed), new Set())
+    this.requireWith(needed, union(this.rightUses, this.#remainder.needed))
   }
   override open(x: Execution): void {
     if (this.#hashing) this.#hash.close(x)
@@ -91,7 +104,8 @@ export class AdaptiveLoop extends NestedLoop {
       this.#rowsBefore = this.rows
       this.#switchedAfter = this.leftRows
     }
-    const step = this.#hash.next(x)
+    const step = this.hasBatches ? this.#hash.nextBatch(x) : this.#hash.next(x)
+    this.batch = this.#hash.batch
     this.rows = this.#rowsBefore + this.#hash.rows
     this.leftRows = this.#switchedAfter! + this.#remainder.rows
     if (step === END && this.#remainder.ended) this.endLeft(x, this.leftSource, this.leftRows)
@@ -100,6 +114,7 @@ export class AdaptiveLoop extends NestedLoop {
   override close(x: Execution): void {
     if (this.#hashing) this.#hash.close(x)
     this.#hashing = false
+    this.batch = undefined
     super.close(x)
   }
   override describe(): NodeDescription {

@@ -179,7 +179,7 @@ export class NestedLoop extends Join {
   #held = false
   readonly #keepsRight: boolean
   /** The right side's work since `open`. */
-  #rightWork = 0
+  protected rightWork = 0
   /** After so many left rows, or so much of that work, `beyondLimit` may take over. */
   protected leftLimit = Number.POSITIVE_INFINITY
   protected workLimit = Number.POSITIVE_INFINITY
@@ -210,18 +210,25 @@ export class NestedLoop extends Join {
   open(x: Execution): void {
     this.#inRight = false
     this.#held = false
-    this.#rightWork = 0
-    this.resetCounts()
-    if (x.tx.isRemote()) this.right.expect(this.type === 'semi' || this.type === 'anti' ? 1 : this.rowGoal)
+    this.restart(x)
     this.left.open(x)
+  }
+  /** Resets the counts, and tells the right side how many rows are wanted of it. */
+  protected restart(x: Execution): void {
+    this.rightWork = 0
+    this.resetCounts()
+    if (this.type === 'semi' || this.type === 'anti') this.right.expect(1)
+    else if (x.tx.isRemote()) this.right.expect(this.rowGoal)
+  }
+  protected get isBeyondLimit(): boolean {
+    return this.leftRows >= this.leftLimit || this.rightWork > this.workLimit
   }
   next(x: Execution): Step {
     const { type, condition } = this
     const { session } = x
     for (;;) {
       if (!this.#inRight) {
-        const isBeyond = this.leftRows >= this.leftLimit || this.#rightWork > this.workLimit
-        const taken = isBeyond ? this.beyondLimit(x) : undefined
+        const taken = this.isBeyondLimit ? this.beyondLimit(x) : undefined
         if (taken !== undefined) return taken
         const step = this.left.next(x)
         if (step === END) this.endLeft(x, this.leftSource, this.leftRows)
@@ -235,7 +242,7 @@ export class NestedLoop extends Join {
       if (!this.#held) {
         const before = (session.work += workOf.row)
         const step = this.right.next(x)
-        this.#rightWork += session.work - before
+        this.rightWork += session.work - before
         if (step === END) {
           this.#endRight(x)
           if (this.#keepsRight) this.rightTotal ??= this.rightRows

@@ -1,19 +1,15 @@
 /**
- * Common tables that are computed once and shared by their readers, and recursion. Rows are kept as far as readers need
- * them, and forgotten when the query that names the tables ends or begins anew.
+ * CTEs that are computed once and shared by their readers. Rows are kept as far as readers need them, and dropped when the
+ * query that names the CTEs ends or restarts.
  *
- * Not here: common tables that are planned where they are used (plan/clauses/with-plan.ts).
+ * Not here: recursion (recursive-union.ts), CTEs that are planned where they are used (plan/clauses/with-plan.ts).
  */
-import { END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import { isReadable } from '../../types/container/record.ts'
-import type { Type, Value } from '../../types/type.ts'
-import { type Execution, type NodeDescription, Operator } from '../execution.ts'
+import { END, ROW, type Step } from '../../../base/index.ts'
+import type { Type } from '../../types/type.ts'
+import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
-import { Arena } from '../vector/arena.ts'
-import { batchRows } from '../vector/rows.ts'
-import { keyPart } from './distinct.ts'
 import { OneInput } from './one-input.ts'
-import { KeptRows } from './row-store.ts'
+import { KeptReader, KeptRows, waitFor } from './row-store.ts'
 
 interface SharedState {
   readonly rows: KeptRows
@@ -86,66 +82,26 @@ export class SharedRows {
   }
 }
 
-function waitFor(x: Execution, rows: KeptRows): Step {
-  x.blocker = rows
-  return WAIT
-}
-
-/** Row `at` of kept rows into those registers that are not -1. */
-function load(x: Execution, rows: KeptRows, at: number, registers: readonly number[]): Step {
-  return rows.load(x, at, registers) ? ROW : waitFor(x, rows)
-}
-
-export class CteScan extends Operator {
+export class CteScan extends KeptReader {
   readonly rowsOf: SharedRows
-  readonly registers: readonly number[]
   readonly name: string
   readonly alias: string
-  readonly #arena = new Arena()
-  #at = 0
 
   constructor(rows: SharedRows, registers: readonly number[], name: string, alias: string) {
-    super()
+    super(registers)
     this.rowsOf = rows
-    this.registers = registers
     this.name = name
     this.alias = alias
-  }
-  produces(): readonly number[] {
-    return this.registers.filter((r) => r >= 0)
   }
   protected override pipelinedInputs(): readonly Operator[] {
     return [this.rowsOf.plan]
   }
-  require(): void {}
-  open(): void {
-    this.#at = 0
-  }
-  next(x: Execution): Step {
-    if (x.tick()) return YIELD
-    let step = this.rowsOf.produce(x, this.#at)
-    if (step === ROW) step = load(x, this.rowsOf.state(x).rows, this.#at, this.registers)
-    if (step === ROW) this.#at++
-    return step
-  }
   override get hasBatches(): boolean {
     return this.rowsOf.plan.hasBatches
   }
-  override nextBatch(x: Execution): Step {
-    const hasReturned = this.batch !== undefined
-    this.close()
-    if (hasReturned && x.spent) return YIELD
-    const step = this.rowsOf.produce(x, this.#at)
-    if (step !== ROW) return step
-    const { rows } = this.rowsOf.state(x)
-    this.batch = rows.batchAt(x, this.#at, batchRows(x, this.rowGoal, this.#at), this.registers, this.#arena)
-    if (this.batch === undefined) return waitFor(x, rows)
-    this.#at += this.batch.count
-    return ROW
-  }
-  close(): void {
-    this.#arena.release()
-    this.batch = undefined
+  protected reach(x: Execution, row: number): KeptRows | Step {
+    const step = this.rowsOf.produce(x, row)
+    return step === ROW ? this.rowsOf.state(x).rows : step
   }
   describe(): NodeDescription {
     return { name: 'CTE Scan', on: { kind: 'CTE', name: this.name }, alias: this.alias }
@@ -230,161 +186,5 @@ export class WithTables extends OneInput {
   }
   describe(): NodeDescription {
     return { name: 'With' }
-  }
-}
-
-/** The rows of the last round of a recursive query, as its recursive term sees them. */
-export class WorkTable {
-  readonly types: readonly Type[]
-  rows: KeptRows
-
-  /** Of columns whose rows can be put on disk. */
-  readonly #kept: readonly (Type | undefined)[]
-
-  constructor(types: readonly Type[]) {
-    this.types = types
-    this.#kept = types.map((t) => (isReadable(t) ? t : undefined))
-    this.rows = this.empty()
-  }
-
-  empty(): KeptRows {
-    return new KeptRows(this.#kept)
-  }
-}
-
-export class WorkTableScan extends Operator {
-  readonly table: WorkTable
-  readonly registers: readonly number[]
-  #at = 0
-
-  constructor(table: WorkTable, registers: readonly number[]) {
-    super()
-    this.table = table
-    this.registers = registers
-  }
-  produces(): readonly number[] {
-    return this.registers.filter((r) => r >= 0)
-  }
-  require(): void {}
-  open(): void {
-    this.#at = 0
-  }
-  next(x: Execution): Step {
-    const { rows } = this.table
-    if (this.#at >= rows.count) return END
-    if (x.tick()) return YIELD
-    const step = load(x, rows, this.#at, this.registers)
-    if (step === ROW) this.#at++
-    return step
-  }
-  close(): void {}
-  describe(): NodeDescription {
-    return { name: 'WorkTable Scan' }
-  }
-}
-
-export interface Term {
-  readonly operator: Operator
-  readonly outputs: readonly number[]
-}
-
-/** WITH RECURSIVE: the first term, then the second one over the last round's rows until a round is empty. */
-export class RecursiveUnion extends Operator {
-  readonly first: Term
-  readonly second: Term
-  readonly outputs: readonly number[]
-  readonly all: boolean
-  readonly table: WorkTable
-  /** Of UNION without ALL: every row there was. */
-  #seen = new Set<string>()
-  #seenBytes = 0
-  #fresh: KeptRows
-  /** The term that is open. */
-  #term: Term | undefined
-  #ended = false
-
-  constructor(first: Term, second: Term, outputs: readonly number[], all: boolean, table: WorkTable) {
-    super()
-    this.first = first
-    this.second = second
-    this.outputs = outputs
-    this.all = all
-    this.table = table
-    this.#fresh = table.empty()
-  }
-  produces(): readonly number[] {
-    return this.outputs
-  }
-  override inputs(): readonly Operator[] {
-    return [this.first.operator, this.second.operator]
-  }
-  require(): void {
-    this.first.operator.require(new Set(this.first.outputs))
-    this.second.operator.require(new Set(this.second.outputs))
-  }
-  open(x: Execution): void {
-    this.#ended = false
-    this.#term = this.first
-    this.first.operator.open(x)
-  }
-  next(x: Execution): Step {
-    for (;;) {
-      if (this.#ended) return END
-      if (this.#term === undefined) {
-        this.#term = this.second
-        this.second.operator.open(x)
-      }
-      if (this.#fresh.waiting) return waitFor(x, this.#fresh)
-      const { operator, outputs } = this.#term
-      const step = operator.next(x)
-      if (step === END) {
-        this.#endRound(x)
-        if (x.spent) return YIELD
-        continue
-      }
-      if (step !== ROW) return step
-      const row = this.take(x, outputs)
-      if (row === undefined || (!this.all && !this.#isNew(x, row))) continue
-      this.#fresh.push(x, row)
-      this.#fresh.overflows(x)
-      for (let i = 0; i < row.length; i++) x.r[this.outputs[i]] = row[i]
-      return ROW
-    }
-  }
-  /** The row that a term has given; undefined leaves it out. */
-  protected take(x: Execution, outputs: readonly number[]): Value[] | undefined {
-    return outputs.map((r) => x.r[r])
-  }
-  #endRound(x: Execution): void {
-    this.#term!.operator.close(x)
-    this.#term = undefined
-    this.table.rows.close(x)
-    this.table.rows = this.#fresh
-    this.#fresh = this.table.empty()
-    this.#ended = this.table.rows.count === 0
-  }
-  #isNew(x: Execution, row: readonly Value[]): boolean {
-    const key = row.map((v, i) => keyPart(v, this.table.types[i])).join('')
-    if (this.#seen.has(key)) return false
-    this.#seen.add(key)
-    const bytes = 64 + key.length
-    this.#seenBytes += bytes
-    x.grow(bytes)
-    return true
-  }
-  close(x: Execution): void {
-    this.#term?.operator.close(x)
-    this.#term = undefined
-    this.#ended = true
-    this.#fresh.close(x)
-    this.#fresh = this.table.empty()
-    this.table.rows.close(x)
-    this.table.rows = this.table.empty()
-    this.#seen = new Set()
-    x.shrink(this.#seenBytes)
-    this.#seenBytes = 0
-  }
-  describe(): NodeDescription {
-    return { name: 'Recursive Union' }
   }
 }

@@ -15,9 +15,10 @@ import type { Type, Value } from '../../types/type.ts'
 import { rowBytes } from '../../types/value-bytes.ts'
 import { type Account, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer, type SpillSpace } from '../spill.ts'
-import type { Arena } from '../vector/arena.ts'
+import { Arena } from '../vector/arena.ts'
 import { BareBatch, type Batch } from '../vector/batch.ts'
 import { ColumnStore, JoinedBatch } from '../vector/column-store.ts'
+import { batchRows } from '../vector/rows.ts'
 import { type Vector, valueVector } from '../vector/vector.ts'
 
 /** Thrown by `valueAt` where a row's block must be read first. */
@@ -297,37 +298,67 @@ export class KeptRows {
   }
 }
 
-/** Kept rows from the first to the last, back in registers. */
-export class KeptScan extends Operator {
-  readonly kept: KeptRows
+export function waitFor(x: Execution, rows: KeptRows): Step {
+  x.blocker = rows
+  return WAIT
+}
+
+/** Returns kept rows from the first on. It has batches if they were appended as vectors. */
+export abstract class KeptReader extends Operator {
+  /** By column: its register, or -1 if it is not read. */
   readonly registers: readonly number[]
+  readonly #arena = new Arena()
   #at = 0
 
-  constructor(kept: KeptRows, registers: readonly number[]) {
+  constructor(registers: readonly number[]) {
     super()
-    this.kept = kept
     this.registers = registers
   }
+  /** Returns the rows once they include this one, or else END, WAIT or YIELD. */
+  protected abstract reach(x: Execution, row: number): KeptRows | Step
   produces(): readonly number[] {
-    return this.registers
+    return this.registers.filter((r) => r >= 0)
   }
   require(): void {}
   open(): void {
     this.#at = 0
   }
   next(x: Execution): Step {
-    if (this.#at >= this.kept.count) return END
-    if ((this.#at & (x.pace - 1)) === x.pace - 1 && x.spent) return YIELD
-    const row = this.kept.find(x, this.#at)
-    if (row === undefined) {
-      x.blocker = this.kept
-      return WAIT
-    }
+    if (x.tick()) return YIELD
+    const rows = this.reach(x, this.#at)
+    if (typeof rows !== 'object') return rows
+    if (!rows.load(x, this.#at, this.registers)) return waitFor(x, rows)
     this.#at++
-    for (let i = 0; i < row.length; i++) x.r[this.registers[i]] = row[i]
     return ROW
   }
-  close(): void {}
+  override nextBatch(x: Execution): Step {
+    const hasReturned = this.batch !== undefined
+    this.batch = undefined
+    this.#arena.advance()
+    if (hasReturned && x.spent) return YIELD
+    const rows = this.reach(x, this.#at)
+    if (typeof rows !== 'object') return rows
+    this.batch = rows.batchAt(x, this.#at, batchRows(x, this.rowGoal, this.#at), this.registers, this.#arena)
+    if (this.batch === undefined) return waitFor(x, rows)
+    this.#at += this.batch.count
+    return ROW
+  }
+  close(): void {
+    if (this.batch !== undefined) this.#arena.release()
+    this.batch = undefined
+  }
+}
+
+export class KeptScan extends KeptReader {
+  readonly kept: KeptRows
+
+  constructor(kept: KeptRows, registers: readonly number[]) {
+    super(registers)
+    this.kept = kept
+  }
+  protected reach(_x: Execution, row: number): KeptRows | Step {
+    return row < this.kept.count ? this.kept : END
+  }
   describe(): NodeDescription {
     return { name: 'Kept Rows' }
   }

@@ -37,8 +37,6 @@ export class IndexScan extends BatchedScan {
   declare readonly options: IndexScanOptions
   /** The mode in which the statement locks each row it finds; −1: it does not, or tests more than the key before. */
   lockMode = -1
-  /** Counts the lookups of `lookUp`, beyond the first of each call. */
-  furtherLookups = 0
   /** Set if each `open` is followed by `lookUp`. */
   isLookedUp = false
   readonly #ranges: KeyRanges
@@ -116,7 +114,6 @@ export class IndexScan extends BatchedScan {
     } catch (error) {
       if (row === 0) throw error
     }
-    this.furtherLookups += row - 1
     this.#outerRows = outerRows
     this.#spans = spans
     this.#limit = this.rowGoal < knobs.maxIndexScanEntries ? this.firstBatch : knobs.maxIndexScanEntries

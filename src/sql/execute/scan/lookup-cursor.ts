@@ -169,7 +169,7 @@ export class LookupCursor extends SpanCursor {
       if (fetch.at < fetch.count) {
         // A consumer that stops early leaves at most a third of the fetched rows unused.
         const wanted = this.scan.rowGoal - this.#skipped - this.#fetched
-        const most = this.#isSkipping ? 1 : Math.min(limit, Math.max(1, wanted, this.#fetched >> 1))
+        const most = this.#isSkipping ? 1 : Math.min(limit, wanted > 0 ? wanted : 1 + (this.#fetched >> 1))
         const before = fetch.at
         const step = fetch.addRows(x, most, acceptsColumns)
         if (fetch.at > before) this.#isSkipping = false

@@ -51,6 +51,10 @@ export class ScanFilter {
     return this.tests.length + this.later.length + this.runtimeFilters.length === 0
   }
 
+  get mayFail(): boolean {
+    return this.later.length > 0 || !this.tests.every(({ term }) => cannotFail(term!))
+  }
+
   apply(x: Execution, all: StoredBatch): Batch {
     if (this.#ranges === undefined) {
       this.#ranges = leadingRanges(this.tests)

@@ -12,7 +12,7 @@ import { int8Oid, recordOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Eval, Execution } from '../execution.ts'
-import { RecursiveUnion, type Term, type WorkTable } from '../operators/cte.ts'
+import { RecursiveUnion, type Term, type WorkTable } from '../operators/recursive-union.ts'
 
 export interface WalkOptions {
   /** Columns of the query; the others follow. */
@@ -27,7 +27,8 @@ export class WalkingUnion extends RecursiveUnion {
   readonly #options: WalkOptions
 
   constructor(first: Term, second: Term, outputs: readonly number[], all: boolean, table: WorkTable, o: WalkOptions) {
-    super(first, second, outputs, all, table)
+    // Its columns are computed row by row.
+    super(first, second, outputs, all, table, () => true)
     this.#options = o
   }
 

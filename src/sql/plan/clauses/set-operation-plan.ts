@@ -4,8 +4,8 @@ import { knobs, probe } from '../../../base/index.ts'
 import { Aggregation } from '../../execute/aggregate/aggregation.ts'
 import type { Estimate, Operator } from '../../execute/execution.ts'
 import { Append, type Computation, Project } from '../../execute/operators/basic.ts'
-import { RecursiveUnion, WorkTable, WorkTableScan } from '../../execute/operators/cte.ts'
 import { MergeAppend } from '../../execute/operators/merge-append.ts'
+import { RecursiveUnion, WorkTable, WorkTableScan } from '../../execute/operators/recursive-union.ts'
 import { LateRegisters } from '../../execute/operators/rename.ts'
 import { SetOperationScan } from '../../execute/operators/set-operation.ts'
 import { Sort } from '../../execute/operators/sort.ts'
@@ -303,7 +303,7 @@ export function planRecursive(outer: PlanScope, table: CommonTable): Planned {
   const outputs = table.columns.map((c) => outer.builder.allocate(typeOf(scope, c.type)))
   const operator =
     table.walk === undefined
-      ? new RecursiveUnion(left, right, outputs, top.all, work)
+      ? new RecursiveUnion(left, right, outputs, top.all, work, outer.builder.isOrderVisible)
       : new WalkingUnion(left, right, outputs, top.all, work, walkOptions(scope, top, table.walk))
   return finish({ operator, outputs, rows: left.rows * 10 })
 }

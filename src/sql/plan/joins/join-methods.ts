@@ -3,9 +3,9 @@
 import { knobs, probe } from '../../../base/index.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop, type HashFallback } from '../../execute/join/adaptive-loop.ts'
+import { BatchLoop } from '../../execute/join/batch-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
 import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
-import { LateralLoop } from '../../execute/join/lateral-loop.ts'
 import { MergeJoin } from '../../execute/join/merge-join.ts'
 import { Lookahead } from '../../execute/lookahead.ts'
 import { type Computation, Filter, Materialize, Project } from '../../execute/operators/basic.ts'
@@ -65,6 +65,22 @@ export function hashKeys(conditions: readonly Condition[], left: ReadonlySet<Rel
   return { keys, rest: conditions.filter((c) => !keys.some((k) => k.condition === c)) }
 }
 
+/** Estimate: hashing so many rows is cheap, whichever side would have been better. */
+const fewHashedRows = 1000
+/** More than any such join costs. */
+const endlessCost = 1e8
+
+/** Whether one of the relations is a recursion that only the query's LIMIT may end. */
+function mayBeEndless(rels: ReadonlySet<Rel>): boolean {
+  for (const { scope, entry } of rels) {
+    const table = scope.entry(entry)
+    const { limit, orderBy, hasAggregates } = scope.query
+    if (table.kind !== 'cte' || table.self || limit === undefined || orderBy.length > 0 || hasAggregates) continue
+    if (scope.outer(table.up).query.ctes.some(({ name, recursive }) => recursive && name === table.name)) return true
+  }
+  return false
+}
+
 /** A join of two finished sides by hash or by comparing all pairs. */
 export function joinWays(
   type: JoinType,
@@ -78,15 +94,19 @@ export function joinWays(
 ): Path[] {
   const out: Path[] = []
   const builder = builderOf(leftRels)
+  // The right side is read to its end, so an inner join takes such a recursion as its left one where that costs little.
+  const isAvoidable = type === 'inner' && (keys.length === 0 || left.rows <= fewHashedRows)
+  const endless = isAvoidable && mayBeEndless(rightRels) && !mayBeEndless(leftRels) ? endlessCost : 0
   if (keys.length > 0) {
     const probesBatches = left.batched && (type === 'inner' || rest.length === 0)
     const ordered = left.ordered && type !== 'right' && type !== 'full' && fitsInMemory(builder, right)
     out.push({
       batched: probesBatches,
       rows,
-      startup: left.startup + right.cost + hashingCost(right),
+      startup: endless + left.startup + right.cost + hashingCost(right),
       ordered,
       cost:
+        endless +
         builder.penalty('hashjoin') +
         (type === 'inner' ? 0 : unbatchedCost(rest, rows)) +
         left.cost +
@@ -120,9 +140,10 @@ export function joinWays(
   if (type === 'inner' || type === 'left' || type === 'semi' || type === 'anti') {
     out.push({
       rows,
-      startup: left.startup + right.cost,
+      startup: endless + left.startup + right.cost,
       ordered: left.ordered,
       cost:
+        endless +
         builder.penalty('nestloop') +
         left.cost +
         right.cost +
@@ -186,8 +207,12 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
   const uses = new Set<number>()
   const right = builder.recording(uses, () => built(inner))
   const outer = builder.clustered ? new Lookahead(input, { kind: 'read', work: [(x) => drain(x, right)] }) : input
+  const isLocal = !builder.clustered || builder.readsLocally
+  const isLong = knobs.batchExecution && isLocal && left.rows * Math.max(1, inner.rows) >= builder.batchRows
+  const options = { isOrderVisible: builder.isOrderVisible, isLong }
   const loop = maySwitch(lookup)
     ? new AdaptiveLoop(type, outer, right, uses, {
+        ...options,
         ...switchLimits(lookup),
         right: built(whole!),
         join: (l, r) => {
@@ -197,7 +222,7 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
           return join
         },
       })
-    : new LateralLoop(type, outer, right, uses, builder.isOrderVisible)
+    : new BatchLoop(type, outer, right, uses, options)
   loop.observeLeft = builder.observed.observer(left.signature, left.rows)
   return loop
 }

@@ -1,0 +1,115 @@
+/** Nested loops and recursions over batches give the rows, order and errors of those over rows, with less work. */
+import assert from 'node:assert/strict'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { knobs, setKnobs } from '../../src/base/index.ts'
+import { type Client, open, type Queryable } from '../../src/client/index.ts'
+import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
+import { IndexScan } from '../../src/sql/execute/scan/index-scan.ts'
+import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
+
+let directory = ''
+let db: Client
+
+before(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'lattice-loops-'))
+  db = await open(directory)
+  await db.script(`create table item (id int primary key, code text unique, parent int, size int, note text);
+    insert into item select g, 'c' || g, nullif(g / 3, 0), g * 7 % 11, case when g % 900 = 0
+      then (select string_agg(md5(g || '.' || k), '') from generate_series(1, 900) k) else 'n' || g % 5 end
+      from generate_series(1, 3000) g;
+    create table line (item int, number int, amount numeric(8, 2), primary key (item, number));
+    insert into line select g % 1000 * 2, g, g % 89 from generate_series(1, 4000) g;
+    insert into line select 7, g, 1 from generate_series(1, 1500) g;
+    create table pick (id int primary key, item int);
+    insert into pick select g, nullif(g * 7919 % 3400, 17) from generate_series(1, 1500) g union all select 0, 7;
+    create index on item (parent); create index on line (amount); analyze`)
+  await db.query('checkpoint')
+  await db.script('update item set size = null where id % 97 = 0; delete from item where id % 101 = 0')
+})
+after(async () => {
+  await db.close()
+  await rm(directory, { recursive: true })
+})
+
+async function outcome(tx: Queryable, sql: string): Promise<unknown> {
+  await tx.query('savepoint s')
+  const result = await tx.query(sql).then(({ rows }) => rows, String)
+  await tx.query('rollback to s')
+  return result
+}
+
+const lookups = ['i.id = p.item', "i.code = 'c' || p.item", 'i.parent = p.item', 'i.id = 3000 / (p.id - 1400)']
+const filters = [
+  '',
+  'and i.size > p.id % 11',
+  'and 9 / i.size > 1',
+  'and i.id not in (select id from pick where id < 99)',
+]
+const queries = [
+  ...lookups.flatMap((lookup) =>
+    filters.flatMap((filter) => [
+      `select p.id, i.size, length(i.note), i.ctid from pick p join item i on ${lookup} ${filter}`,
+      `select p.id, i.id i, i.code from pick p left join item i on ${lookup} ${filter}`,
+      `select id from pick p where exists (select from item i where ${lookup} ${filter})`,
+      `select id from pick p where not exists (select from item i where ${lookup} ${filter})`,
+    ]),
+  ),
+  'select p.id, l.number, l.amount from pick p left join line l on l.item = p.item and l.amount < 70',
+  'select p.id, l.* from pick p, lateral (select * from line where item = p.item order by number desc limit 2) l',
+  `select p.id, x.* from pick p left join lateral
+    (select l.number, i.code from line l join item i on i.id = l.number where l.item = p.item offset 0) x on true`,
+  ...['', 'all'].map(
+    (all) => `with recursive t(id, path) as (select id, array[size] from item where id < 6
+      union ${all} select i.id, path[2:] || i.size from item i join t on i.parent = t.id) select * from t`,
+  ),
+]
+
+test('batches change no result', async () => {
+  const { batchExecution } = knobs
+  await db.transaction(async (tx) => {
+    await tx.script(
+      `update item set note = 'own' where id % 50 = 0; set local enable_hashjoin = off; set local enable_mergejoin = off`,
+    )
+    for (const sql of queries.flatMap((query) => [query, `${query} limit 3`])) {
+      setKnobs({ batchExecution: false })
+      const expected = await outcome(tx, `${sql} /* rows */`).finally(() => setKnobs({ batchExecution }))
+      assert.deepEqual(await outcome(tx, sql), expected, sql)
+    }
+  })
+})
+
+test('an index join opens its scan for batches of keys, and decodes no row by itself', async (t) => {
+  const opened = t.mock.method(IndexScan.prototype, 'open').mock
+  const decoded = t.mock.method(RowDecoder.prototype, 'read').mock
+  await db.transaction(async (tx) => {
+    await tx.query('set local enable_hashjoin = off')
+    await tx.query('set local enable_mergejoin = off')
+    const sql = 'select sum(l.amount) from pick p left join line l on l.item = p.item'
+    await tx.query(sql)
+    assert.ok(opened.callCount() > 0 && opened.callCount() < 100, `${opened.callCount()} scans`)
+    assert.equal(decoded.callCount(), 0)
+    assert.match(JSON.stringify((await tx.query(`explain analyze ${sql}`)).rows), /on line l [^"]* loops=1501\)/)
+  })
+})
+
+test('OFFSET skips index entries without fetching their rows', async (t) => {
+  const reads = t.mock.method(LsmEngine.prototype, 'get').mock
+  await db.query('select size from item order by code offset 2500 limit 5')
+  assert.ok(reads.callCount() < 50, `${reads.callCount()} reads`)
+})
+
+test('LIMIT ends a join with an endless recursion', async () => {
+  await db.script('create table few (id int); insert into few select generate_series(1, 20); analyze few')
+  const counter = 'with recursive t(n) as (select 1 union all select n + 1 from t)'
+  const joined = 'with recursive t(n) as (select 1 union all select n + 1 from t, few where id = 1 + n % 20)'
+  for (const recursion of [counter, joined])
+    for (const from of [
+      'few join t on id = n',
+      'item, t where size > n',
+      `pick, lateral (${counter} select from t where n < 4) x`,
+    ])
+      assert.equal((await db.query(`${recursion} select 1 from ${from} limit 3`)).rows.length, 3)
+})

@@ -136,6 +136,7 @@ export function localeOf(catalog: Catalog, collation: number): string | undefine
 export function caseRulesOf(catalog: Catalog, collation: number): CaseRules {
   const database = collation === defaultCollation ? catalog.database(catalog.databaseOid)?.locale : undefined
   if (database !== undefined) return localeCaseRules(builtinLocale(database.collation)!, database.provider)
+  if (collation === defaultCollation) return caseRules.unicode
   const own = catalog.collation(collation)
   const name = own?.locale ?? names.get(collation) ?? ''
   const locale = name === 'pg_unicode_fast' ? 'und' : localeOf(catalog, collation)

@@ -4,6 +4,7 @@
  *
  * Not here: code (registry.ts), resolution of overloads (bind/calls.ts).
  */
+import { getOrInsert } from '../../base/index.ts'
 import pgAggregate from '../catalog/data/pg_aggregate.json' with { type: 'json' }
 import pgAmop from '../catalog/data/pg_amop.json' with { type: 'json' }
 import pgAmproc from '../catalog/data/pg_amproc.json' with { type: 'json' }
@@ -89,28 +90,28 @@ function makeFunction(line: string): FunctionRow {
 }
 
 interface Index<R> {
-  readonly byName: Map<string, (string | R)[]>
+  /** By `spaceOf`, and then by name. */
+  readonly byName: Map<number, Map<string, (string | R)[]>>
   readonly byOid: Map<number, string>
   readonly rows: Map<number, R>
 }
 
 /** What an extension adds is looked for in its schema, the rest by its name alone. */
-function nameIn(namespace: number, name: string): string {
-  return isCoreOid(namespace) ? name : `${namespace}.${name}`
-}
+const spaceOf = (namespace: number): number => (isCoreOid(namespace) ? 0 : namespace)
 
 /** Indexes lines by their first three cells: oid, name, namespace. */
 function indexOf<R>(file: CatalogFile): Index<R> {
-  const byName = new Map<string, (string | R)[]>()
+  const byName: Index<R>['byName'] = new Map()
   const byOid = new Map<number, string>()
   for (const line of file.rows) {
     const first = line.indexOf('\t')
     const second = line.indexOf('\t', first + 1)
     const namespace = Number(line.slice(second + 1, line.indexOf('\t', second + 1)))
-    const name = nameIn(namespace, line.slice(first + 1, second))
+    const name = line.slice(first + 1, second)
+    const names = getOrInsert(byName, spaceOf(namespace), () => new Map())
     byOid.set(Number(line.slice(0, first)), line)
-    const list = byName.get(name)
-    if (list === undefined) byName.set(name, [line])
+    const list = names.get(name)
+    if (list === undefined) names.set(name, [line])
     else list.push(line)
   }
   return { byName, byOid, rows: new Map() }
@@ -128,10 +129,11 @@ function rowOf<R>(index: Index<R>, oid: number, make: (line: string) => R): R | 
 
 function rowsNamed<R extends { readonly oid: number }>(
   index: Index<R>,
+  namespace: number,
   name: string,
   make: (line: string) => R,
 ): readonly R[] {
-  const lines = index.byName.get(name)
+  const lines = index.byName.get(spaceOf(namespace))?.get(name)
   if (lines === undefined) return []
   for (let i = 0; i < lines.length; i++) {
     const line = lines[i]
@@ -148,7 +150,7 @@ function functions(): Index<FunctionRow> {
 }
 
 export function functionsByName(name: string, namespace = 11): readonly FunctionRow[] {
-  return rowsNamed(functions(), nameIn(namespace, name), makeFunction)
+  return rowsNamed(functions(), namespace, name, makeFunction)
 }
 
 export function functionByOid(oid: number): FunctionRow | undefined {
@@ -213,7 +215,7 @@ function operators(): Index<OperatorRow> {
 }
 
 export function operatorsByName(name: string, namespace = 11): readonly OperatorRow[] {
-  return rowsNamed(operators(), nameIn(namespace, name), makeOperator)
+  return rowsNamed(operators(), namespace, name, makeOperator)
 }
 
 export function operatorByOid(oid: number): OperatorRow | undefined {

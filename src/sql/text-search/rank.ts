@@ -33,9 +33,11 @@ export function weightsOf(array: SqlArray | undefined): Weights {
     throw new DbError('array_subscript_error', 'array of weight must be one-dimensional')
   if (array.items.length < 4) throw new DbError('array_subscript_error', 'array of weight is too short')
   if (array.items.includes(null)) throw new DbError('null_value_not_allowed', 'array of weight must not contain nulls')
-  const given = array.items.slice(0, 4) as number[]
-  if (given.some((weight) => weight > 1)) throw new DbError('invalid_parameter_value', 'weight out of range')
-  return given.map((weight, label) => (weight >= 0 ? float4(weight) : defaultWeights[label]))
+  return defaultWeights.map((usual, label) => {
+    const weight: number = array.items[label]
+    if (weight > 1) throw new DbError('invalid_parameter_value', 'weight out of range')
+    return weight >= 0 ? float4(weight) : usual
+  })
 }
 
 interface Scoring {

@@ -50,14 +50,11 @@ export class TidType extends BaseType {
   }
 
   encode(value: string, out: ByteWriter): void {
-    const [block, offset] = value.slice(1, -1).split(',')
-    if (offset === undefined) {
-      // An odd number of bytes: a block and an offset take six.
-      out.utf8(`(${block}`)
-      return
-    }
-    out.u32(Number(block))
-    out.u16(Number(offset))
+    const place = placeOf(value)
+    // An odd number of bytes: a block and an offset take six.
+    if (!Number.isInteger(place)) return void out.utf8(value.slice(0, -1))
+    out.u32(Math.floor(place / 0x10000))
+    out.u16(place % 0x10000)
   }
 
   decode(bytes: Uint8Array, start: number, end: number): string {

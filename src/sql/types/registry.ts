@@ -190,12 +190,11 @@ export function builtinType(oid: number): Type {
   return loaded!.get(oid)!
 }
 
-const byName = new Map<string, number>()
-for (const type of builtinTypes.values()) byName.set(`${builtinTypeNamespace.get(type.oid)}.${type.name}`, type.oid)
+const byName = Map.groupBy(builtinTypes.values(), ({ name }) => name)
 
 /** The oid of a type by its typname ("int4", "_text"), or undefined. */
 export function builtinTypeNamed(name: string, namespace = 11): number | undefined {
-  return byName.get(`${namespace}.${name}`)
+  return byName.get(name)?.find(({ oid }) => builtinTypeNamespace.get(oid) === namespace)?.oid
 }
 
 const userFacts = { relation: 0, base: 0, preferred: false, delimiter: ',', length: -1, element: 0, array: 0 }

@@ -1,6 +1,7 @@
 /** About how many bytes kept values take: what a statement's memory counts. */
 import { SqlArray } from './container/array.ts'
 import { SqlRecord } from './container/record.ts'
+import { StoredHstore } from './extensions/hstore.ts'
 import { JsonObject } from './json/jsonb.ts'
 import { StoredObject } from './json/stored-jsonb.ts'
 import { Numeric } from './number/numeric.ts'
@@ -28,7 +29,7 @@ function objectBytes(v: object): number {
   if (ArrayBuffer.isView(v)) return v.byteLength
   if (v instanceof SqlArray) return rowBytes(v.items)
   if (Array.isArray(v)) return rowBytes(v)
-  if (v instanceof StoredObject) return 64 + v.end - v.start
+  if (v instanceof StoredObject || v instanceof StoredHstore) return 64 + v.end - v.start
   if (v instanceof TsVector) return 64 + (v.stored ? v.stored.end - v.stored.start : 48 * v.length)
   if (v instanceof JsonObject) return rowBytes(v.keys) + rowBytes(v.values)
   if (v instanceof SqlRecord) return rowBytes(v.values)

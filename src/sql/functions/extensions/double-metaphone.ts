@@ -7,7 +7,7 @@
  * UTF-8, as in PostgreSQL's fuzzystrmatch.
  */
 import { utf8Bytes } from '../../types/scratch.ts'
-import { decodeLatin1 } from '../../types/string/code-points.ts'
+import { decodeLatin1, isAscii } from '../../types/string/code-points.ts'
 import { caseRules } from '../../types/string/letter-case.ts'
 
 export type Codes = readonly [primary: string, secondary: string]
@@ -86,7 +86,10 @@ class Word {
   }
 
   #isAt(place: number, texts: readonly string[]): boolean {
-    return place >= 0 && texts.some((text) => this.#text.startsWith(text, place))
+    if (place < 0 || place >= this.#text.length) return false
+    const first = this.#text.charCodeAt(place)
+    for (const text of texts) if (text.charCodeAt(0) === first && this.#text.startsWith(text, place)) return true
+    return false
   }
 
   vowel(offset: number): boolean {
@@ -235,7 +238,8 @@ function soundZ(w: Word): number {
 }
 
 export function doubleMetaphone(text: string): Codes {
-  const w = new Word(decodeLatin1(utf8Bytes(caseRules.ascii.upper(text))))
+  const upper = caseRules.ascii.upper(text)
+  const w = new Word(isAscii(upper) ? upper : decodeLatin1(utf8Bytes(upper)))
   if (w.begins('GN', 'KN', 'PN', 'WR', 'PS')) w.at = 1
   if (w.begins('X')) w.at = w.add('S', 1)
   while (w.at <= w.last && (w.primary.length < longest || w.secondary.length < longest))

@@ -5,9 +5,10 @@
  */
 
 import { DbError, reserve } from '../../../base/index.ts'
-import { arrayOf, SqlArray } from '../../types/container/array.ts'
+import { arrayOf, memberTest, SqlArray } from '../../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../../types/container/record.ts'
 import { Hstore, hstoreOf, textsOf } from '../../types/extensions/hstore.ts'
+import { compareKeys } from '../../types/member-keys.ts'
 import { hstoreOid, textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { scratch, takeBytes } from '../../types/scratch.ts'
@@ -22,11 +23,16 @@ const textArray = (items: readonly (string | null)[]): SqlArray => arrayOf(textO
 
 const compare = (a: Hstore, b: Hstore): number => builtinType(hstoreOid).compare(a, b)
 
-/** What an array names; NULL is no key. */
-const keysIn = ({ items }: SqlArray): string[] => items.filter((item) => item !== null)
-
 export function concatenated(a: Hstore, b: Hstore): Hstore {
-  return hstoreOf(b.keys.concat(a.keys), b.values.concat(a.values))
+  const keys: string[] = []
+  const values: (string | null)[] = []
+  for (let i = 0, j = 0; i < a.keys.length || j < b.keys.length; ) {
+    const order = j === b.keys.length ? -1 : i === a.keys.length ? 1 : compareKeys(a.keys[i], b.keys[j])
+    keys.push(order < 0 ? a.keys[i] : b.keys[j])
+    values.push(order < 0 ? a.values[i] : b.values[j++])
+    if (order <= 0) i++
+  }
+  return new Hstore(keys, values)
 }
 
 const contains = (a: Hstore, b: Hstore): boolean => b.keys.every((key, i) => a.get(key) === b.values[i])
@@ -133,18 +139,15 @@ export const hstoreCode: Record<string, FunctionCode> = {
       lowerBounds,
       items.map((key) => (key === null ? null : (a.get(key) ?? null))).map(reserved),
     ),
-  hstore_slice_to_hstore: (a: Hstore, keys: SqlArray) => {
-    const wanted = new Set(keysIn(keys))
-    return a.filter((key) => wanted.has(key))
-  },
+  hstore_slice_to_hstore: (a: Hstore, keys: SqlArray) => a.filter(memberTest(keys)),
   hstore_exists: (a: Hstore, key: string) => a.get(key) !== undefined,
-  hstore_exists_any: (a: Hstore, keys: SqlArray) => keysIn(keys).some((key) => a.get(key) !== undefined),
-  hstore_exists_all: (a: Hstore, keys: SqlArray) => keysIn(keys).every((key) => a.get(key) !== undefined),
+  hstore_exists_any: (a: Hstore, keys: SqlArray) => keys.items.some((key) => key !== null && a.get(key) !== undefined),
+  hstore_exists_all: (a: Hstore, keys: SqlArray) => keys.items.every((key) => key === null || a.get(key) !== undefined),
   hstore_defined: (a: Hstore, key: string) => (a.get(key) ?? null) !== null,
   hstore_delete: (a: Hstore, gone: string) => a.filter((key) => key !== gone),
   hstore_delete_array: (a: Hstore, keys: SqlArray) => {
-    const gone = new Set(keysIn(keys))
-    return a.filter((key) => !gone.has(key))
+    const isGone = memberTest(keys)
+    return a.filter((key) => !isGone(key))
   },
   hstore_delete_hstore: (a: Hstore, gone: Hstore) => a.filter((key, value) => gone.get(key) !== value),
   hstore_concat: concatenated,

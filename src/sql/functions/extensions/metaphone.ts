@@ -14,8 +14,8 @@ interface Place {
 }
 
 const letter = ({ word, at }: Place, offset: number): string => {
-  const c = word[at + offset] ?? ''
-  return /[A-Z]/.test(c) ? c : ''
+  const code = at + offset >= 0 && at + offset < word.length ? word.charCodeAt(at + offset) : 0
+  return code >= 0x41 && code <= 0x5a ? word[at + offset] : ''
 }
 const oneOf = (letters: string, c: string): boolean => c !== '' && letters.includes(c)
 const isVowel = (c: string): boolean => oneOf('AEIOU', c)

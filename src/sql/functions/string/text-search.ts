@@ -15,11 +15,12 @@ import { coverRank, rank, weightsOf } from '../../text-search/rank.ts'
 import { readTokens, tokenKinds } from '../../text-search/tokens.ts'
 import { unaccent } from '../../text-search/unaccent.ts'
 import { documentVector, type JsonPart, partsAsked, textsOf, textVector } from '../../text-search/vector.ts'
-import { arrayOf, type SqlArray } from '../../types/container/array.ts'
+import { arrayOf, memberTest, type SqlArray } from '../../types/container/array.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { type Jsonb, JsonObject, quoteJson } from '../../types/json/jsonb.ts'
 import { int2Oid, textArrayOid, textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
+import { compareText } from '../../types/string/code-points.ts'
 import {
   badDistance,
   type JoinNode,
@@ -29,7 +30,16 @@ import {
   type QueryNode,
   TsQuery,
 } from '../../types/string/tsquery.ts'
-import { type Places, placeOf, positionOf, TsVector, vectorOf, weightOf } from '../../types/string/tsvector.ts'
+import {
+  checkedVector,
+  mergedPlaces,
+  type Places,
+  placeOf,
+  positionOf,
+  TsVector,
+  vectorOf,
+  weightOf,
+} from '../../types/string/tsvector.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { type JsonNode, readJsonText, sourceOf } from '../json/json-text.ts'
@@ -111,12 +121,6 @@ function weightNamed(letter: string): number {
   return letters.indexOf(letter.toUpperCase())
 }
 
-/** A short list is not worth a set. */
-function memberTest({ items }: SqlArray): (word: string) => boolean {
-  const set = items.length > 8 ? new Set(items) : undefined
-  return (word) => set?.has(word) ?? items.includes(word)
-}
-
 function setWeight(vector: TsVector, letter: string, only?: SqlArray): TsVector {
   const weight = letter === '' ? -1 : weightNamed(letter)
   if (weight < 0) throw new DbError('invalid_parameter_value', `unrecognized weight: ${letter.charCodeAt(0) || 0}`)
@@ -133,13 +137,16 @@ function setWeight(vector: TsVector, letter: string, only?: SqlArray): TsVector 
 function concatenate(a: TsVector, b: TsVector): TsVector {
   let last = 0
   for (const own of a.places) for (const p of own ?? []) last = Math.max(last, positionOf(p))
-  const found = new Map<string, number[]>()
-  for (let i = 0; i < a.words.length; i++) found.set(a.words[i], a.places[i]?.slice() ?? [])
-  b.words.forEach((word, i) => {
-    const own = (b.places[i] ?? []).map((p) => placeOf(positionOf(p) + last, weightOf(p)))
-    found.set(word, found.get(word)?.concat(own) ?? own)
-  })
-  return vectorOf(found)
+  const words: string[] = []
+  const places: (Places | undefined)[] = []
+  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
+    const order = j === b.length ? -1 : i === a.length ? 1 : compareText(a.words[i], b.words[j])
+    words.push(order <= 0 ? a.words[i] : b.words[j])
+    const own = order <= 0 ? a.places[i++] : undefined
+    const added = order >= 0 ? b.places[j++]?.map((p) => placeOf(positionOf(p) + last, weightOf(p))) : undefined
+    places.push(added === undefined ? own : mergedPlaces(own?.concat(added) ?? added))
+  }
+  return checkedVector(words, places)
 }
 
 function without(vector: TsVector, isGone: (word: string) => boolean): TsVector {

@@ -4,7 +4,8 @@
  *
  * Not here: the functions that take them (session-functions.ts), who else has them (LockTable, node/cluster/advisory-locks.ts).
  */
-import { DbError, END, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, END, getOrInsert, type Step, WAIT } from '../../../base/index.ts'
+import { advisoryExclusive } from '../../../transaction/index.ts'
 import type { OwnedTransaction } from '../../../transaction/owned-transaction.ts'
 import type { CallContext, PreparedStatements, Waiting } from '../contexts.ts'
 
@@ -28,8 +29,8 @@ export class SessionAdvisoryLocks {
   readonly #session: CallContext & PreparedStatements & Waiting
   readonly #kept: Held[] = []
   readonly #transactions: Held[] = []
-  /** How often each was taken, by `nameOf`. */
-  readonly #counts = new Map<string, number>()
+  /** By key: how often it was taken in each mode. */
+  readonly #counts = new Map<string, [exclusive: number, shared: number]>()
   #asked: Request | undefined
   /** Inside a restricted operation: this many of `#kept` belong to its caller. */
   #hidden = 0
@@ -63,7 +64,7 @@ export class SessionAdvisoryLocks {
     const { database, owner, running, repetition } = this.#session
     if (!transaction) repetition.forbid()
     const { advisory } = database.store
-    if (this.#retaken.get(nameOf(key, mode))?.pop() !== undefined) this.#count(key, mode, -1)
+    if (this.#retaken.size > 0 && this.#retaken.get(nameOf(key, mode))?.pop() !== undefined) this.#count(key, mode, -1)
     else if (database.cluster !== undefined) {
       if (!this.#ask(key, mode, wait)) return false
     } else if (!wait) {
@@ -80,10 +81,9 @@ export class SessionAdvisoryLocks {
 
   /** How often the lock is held after the change. */
   #count(key: string, mode: number, change: number): number {
-    const name = nameOf(key, mode)
-    const count = (this.#counts.get(name) ?? 0) + change
-    if (count === 0) this.#counts.delete(name)
-    else this.#counts.set(name, count)
+    const counts = getOrInsert(this.#counts, key, (): [number, number] => [0, 0])
+    const count = (counts[mode === advisoryExclusive ? 0 : 1] += change)
+    if (counts[0] === 0 && counts[1] === 0) this.#counts.delete(key)
     return count
   }
 

@@ -325,3 +325,9 @@ export function requireDimensions(count: number): void {
     `number of array dimensions (${count}) exceeds the maximum allowed (${maxDimensions})`,
   )
 }
+
+/** Returns a test of whether a text is among the items. A short list is not worth a set. */
+export function memberTest({ items }: SqlArray): (text: string) => boolean {
+  const set = items.length > 8 ? new Set(items) : undefined
+  return (text) => set?.has(text) ?? items.includes(text)
+}

@@ -43,8 +43,10 @@ test('binary form, and keys in the order of the values', () => {
   }
   for (const a of values) {
     const sent = bytesOf((out) => type.encode(a, out))
-    assert.deepEqual(type.decode(sent, 0, sent.length), a)
-    assert.throws(() => type.decode(sent, 0, sent.length - 1), { code: 'protocol_violation' })
+    const stored = (): Hstore => type.decode(sent, 0, sent.length)
+    assert.deepEqual([stored().keys, stored().values], [a.keys, a.values])
+    for (const key of [...a.keys, '', 'a', 'none']) assert.equal(stored().get(key), a.get(key))
+    assert.throws(() => type.decode(sent, 0, sent.length - 1, {} as never), { code: 'protocol_violation' })
     const key = bytesOf((out) => type.encodeKey(a, out))
     assert.equal(type.skipKey(key, 0), key.length)
     assert.deepEqual(parse(type.format(a, {} as never)), a)

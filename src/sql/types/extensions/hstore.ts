@@ -14,19 +14,28 @@ import { BaseType, fieldEnd, readI32, shortData } from '../base-type.ts'
 import { skipKeyText } from '../key-encoding.ts'
 import { indexOfKey, keyOrder } from '../member-keys.ts'
 import { compareByKey, keyString } from '../scratch.ts'
+import { copyToShared, shared } from '../shared-buffer.ts'
 import { decodeText } from '../string/client-text.ts'
-import { compareText, decodeUtf8, utf8Length } from '../string/code-points.ts'
+import { compareText, decodeUtf8, isAscii, utf8Length } from '../string/code-points.ts'
 import type { TypeContext } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 
 export class Hstore {
-  readonly keys: readonly string[]
-  readonly values: readonly (string | null)[]
+  protected decodedKeys: readonly string[]
+  protected decodedValues: readonly (string | null)[]
 
   /** Keys must be ordered and distinct; `hstoreOf` takes them as they come. */
   constructor(keys: readonly string[], values: readonly (string | null)[]) {
-    this.keys = keys
-    this.values = values
+    this.decodedKeys = keys
+    this.decodedValues = values
+  }
+
+  get keys(): readonly string[] {
+    return this.decodedKeys
+  }
+
+  get values(): readonly (string | null)[] {
+    return this.decodedValues
   }
 
   /** NULL is null, a key that is not there undefined. */
@@ -45,6 +54,57 @@ export class Hstore {
       values.push(this.values[i])
     }
     return new Hstore(keys, values)
+  }
+}
+
+const undecoded: readonly never[] = []
+/** Estimate: after so many linear searches, decoding pays. */
+const maxStoredLookups = 4
+
+/** A value from a row. Keys are looked up in its stored form, and only other uses decode all pairs. */
+export class StoredHstore extends Hstore {
+  readonly bytes: Uint8Array
+  readonly start: number
+  readonly end: number
+  #lookups = 0
+
+  constructor(bytes: Uint8Array, start: number, end: number) {
+    super(undecoded, undecoded)
+    this.bytes = bytes
+    this.start = start
+    this.end = end
+  }
+
+  override get keys(): readonly string[] {
+    if (this.decodedKeys === undecoded) this.#decode()
+    return this.decodedKeys
+  }
+
+  override get values(): readonly (string | null)[] {
+    if (this.decodedKeys === undecoded) this.#decode()
+    return this.decodedValues
+  }
+
+  #decode(): void {
+    const { keys, values } = decodePairs(this.bytes, this.start, this.end, undefined)
+    this.decodedKeys = keys
+    this.decodedValues = values
+  }
+
+  override get(key: string): string | null | undefined {
+    if (++this.#lookups > maxStoredLookups || !isAscii(key)) return super.get(key)
+    const { bytes, end } = this
+    for (let at = this.start + 4; at < end; ) {
+      const keyLength = readI32(bytes, at)
+      if (keyLength > key.length) break
+      const value = at + 8 + keyLength
+      const valueLength = readI32(bytes, value - 4)
+      let same = 0
+      if (keyLength === key.length) while (same < keyLength && bytes[at + 4 + same] === key.charCodeAt(same)) same++
+      if (same === key.length) return valueLength < 0 ? null : decodeUtf8(bytes, value, value + valueLength)
+      at = value + Math.max(0, valueLength)
+    }
+    return undefined
   }
 }
 
@@ -137,6 +197,23 @@ class Reader {
 
 const quoted = (text: string): string => `"${text.replace(/["\\]/g, '\\$&')}"`
 
+function decodePairs(bytes: Uint8Array, start: number, end: number, client: TypeContext | undefined): Hstore {
+  if (end - start < 4) throw shortData()
+  const count = Math.max(readI32(bytes, start), 0)
+  const keys = youngArray<string>(Math.min(count, (end - start) >> 3))
+  const values = youngArray<string | null>(keys.length)
+  for (let i = 0, at = start + 4; i < 2 * count; i++) {
+    const isNull = end - at >= 4 && readI32(bytes, at) < 0
+    if (isNull && i % 2 === 0) throw new DbError('null_value_not_allowed', 'null value not allowed for hstore key')
+    const next = isNull ? at + 4 : fieldEnd(bytes, at, end)
+    const text = isNull ? null : client ? decodeText(bytes, at + 4, next) : decodeUtf8(bytes, at + 4, next)
+    if (i % 2 === 0) keys[i >> 1] = text!
+    else values[i >> 1] = text
+    at = next
+  }
+  return client === undefined ? new Hstore(keys, values) : hstoreOf(keys, values)
+}
+
 export class HstoreType extends BaseType {
   parse(text: string): Hstore {
     return new Reader(text).read()
@@ -147,7 +224,9 @@ export class HstoreType extends BaseType {
     return keys.map((key, i) => `${quoted(key)}=>${valueText(values[i])}`).join(', ')
   }
 
-  encode({ keys, values }: Hstore, out: ByteWriter): void {
+  encode(hstore: Hstore, out: ByteWriter): void {
+    if (hstore instanceof StoredHstore) return out.range(hstore.bytes, hstore.start, hstore.end)
+    const { keys, values } = hstore
     out.u32(keys.length)
     for (let i = 0; i < keys.length; i++) {
       const value = values[i]
@@ -159,20 +238,9 @@ export class HstoreType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): Hstore {
-    if (end - start < 4) throw shortData()
-    const count = Math.max(readI32(bytes, start), 0)
-    const keys = youngArray<string>(Math.min(count, (end - start) >> 3))
-    const values = youngArray<string | null>(keys.length)
-    for (let i = 0, at = start + 4; i < 2 * count; i++) {
-      const isNull = end - at >= 4 && readI32(bytes, at) < 0
-      if (isNull && i % 2 === 0) throw new DbError('null_value_not_allowed', 'null value not allowed for hstore key')
-      const next = isNull ? at + 4 : fieldEnd(bytes, at, end)
-      const text = isNull ? null : client ? decodeText(bytes, at + 4, next) : decodeUtf8(bytes, at + 4, next)
-      if (i % 2 === 0) keys[i >> 1] = text!
-      else values[i >> 1] = text
-      at = next
-    }
-    return client === undefined ? new Hstore(keys, values) : hstoreOf(keys, values)
+    if (client !== undefined) return decodePairs(bytes, start, end, client)
+    const at = copyToShared(bytes, start, end)
+    return new StoredHstore(shared, at, at + end - start)
   }
 
   override compare(a: Hstore, b: Hstore): number {

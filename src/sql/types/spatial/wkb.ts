@@ -10,6 +10,7 @@
 
 import { DbError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../encoding/index.ts'
+import { readI32 } from '../base-type.ts'
 import { scratch, takeBytes } from '../scratch.ts'
 import {
   checkedSrid,
@@ -89,13 +90,14 @@ class WkbReader {
     const xy: number[] = []
     const zm: number[] = []
     for (let i = 0; i < count * width; i++)
-      (i % width < 2 ? xy : zm).push(viewOf(this.#bytes, start + 8 * i, 8).getFloat64(0, this.#little))
+      (i % width < 2 ? xy : zm).push(doubleAt(this.#bytes, start + 8 * i, this.#little))
     const isEmpty = kind === Kind.point && xy.every(Number.isNaN)
     return fromCoordinates(kind, isEmpty ? none : xy, srid, dimensions, isEmpty ? none : zm)
   }
 
   #u32(): number {
-    return viewOf(this.#bytes, this.#advance(4), 4).getUint32(0, this.#little)
+    word.setInt32(0, readI32(this.#bytes, this.#advance(4)))
+    return word.getUint32(0, this.#little)
   }
 
   #advance(count: number): number {
@@ -110,34 +112,39 @@ export function readWkb(bytes: Uint8Array, start = 0, end = bytes.length): Geome
   return new WkbReader(bytes, start, end).read()
 }
 
-const point = new Uint8Array(pointBytes)
-const pointView = new DataView(point.buffer)
+const word = new DataView(new ArrayBuffer(8))
 
-/** Returns a view of a copy. A view of the array itself would move a small one out of the JavaScript heap, which is slow. */
-function viewOf(bytes: Uint8Array, start: number, length: number): DataView {
-  for (let i = 0; i < length; i++) point[i] = bytes[start + i]
-  return pointView
+/** Reads a copy. A view of the array itself would move a small one out of the JavaScript heap, which is slow. */
+function doubleAt(bytes: Uint8Array, at: number, isLittle: boolean): number {
+  word.setInt32(0, readI32(bytes, at))
+  word.setInt32(4, readI32(bytes, at + 4))
+  return word.getFloat64(0, isLittle)
 }
 
 /** Reads the output of `writeWkb`. Two-dimensional points, which most rows hold, skip the reader. */
 export function readStoredWkb(bytes: Uint8Array, start: number, end: number): Geometry {
   if (bytes[start + 1] !== Kind.point || bytes[start + 4] >= 0x40) return readWkb(bytes, start, end)
   const srid = bytes[start + 4] === 0 ? 0 : bytes[start + 5] | (bytes[start + 6] << 8) | (bytes[start + 7] << 16)
-  const x = viewOf(bytes, end - pointBytes, pointBytes).getFloat64(0, true)
-  return new Geometry(Kind.point, srid, Number.isNaN(x) ? none : [x, pointView.getFloat64(8, true)], none)
+  const x = doubleAt(bytes, end - pointBytes, true)
+  return new Geometry(Kind.point, srid, Number.isNaN(x) ? none : [x, doubleAt(bytes, end - 8, true)], none)
 }
 
 function writeU32(value: number, out: ByteWriter): void {
-  out.reserve(4)
-  out.length = out.buffer.writeUInt32LE(value, out.length)
+  word.setUint32(0, value, true)
+  out.u32(word.getInt32(0))
+}
+
+function writeDouble(value: number, out: ByteWriter): void {
+  word.setFloat64(0, value, true)
+  out.u32(word.getInt32(0))
+  out.u32(word.getInt32(4))
 }
 
 function writePositions({ xy, zm }: Pick<Geometry, 'xy' | 'zm'>, out: ByteWriter): void {
   const count = (2 * zm.length) / xy.length
-  out.reserve(8 * (xy.length + zm.length))
   for (let i = 0, k = 0; i < xy.length; i++) {
-    out.length = out.buffer.writeDoubleLE(xy[i], out.length)
-    if (i % 2 === 1) for (const end = k + count; k < end; k++) out.length = out.buffer.writeDoubleLE(zm[k], out.length)
+    writeDouble(xy[i], out)
+    if (i % 2 === 1) for (const end = k + count; k < end; k++) writeDouble(zm[k], out)
   }
 }
 

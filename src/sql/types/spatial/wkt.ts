@@ -142,13 +142,12 @@ export function parseWkt(text: string): Geometry {
 
 /** The extended form has the SRID, and no parentheses around the points of a MULTIPOINT. */
 export function formatWkt(geometry: Geometry, digits: number, extended: boolean): string {
-  const suffix = extended
-    ? geometry.dimensions === hasM
-      ? 'M'
-      : ''
-    : dimensionSuffixes[geometry.dimensions].replace(/.+/, ' $& ')
-  const tagged = (g: Geometry): string =>
-    `${tags[g.kind]}${suffix}${body(g).replace(/^EMPTY/, suffix.endsWith(' ') ? 'EMPTY' : ' EMPTY')}`
+  const letters = extended && geometry.dimensions !== hasM ? '' : dimensionSuffixes[geometry.dimensions]
+  const suffix = extended || letters === '' ? letters : ` ${letters} `
+  const tagged = (g: Geometry): string => {
+    const isBare = g.xy.length === 0 && g.parts.length === 0 && !suffix.endsWith(' ')
+    return tags[g.kind] + suffix + (isBare ? ' EMPTY' : body(g))
+  }
   const body = (g: Geometry): string => {
     const { kind, xy, parts } = g
     if (xy.length > 0) return `(${formatPositions(g, digits, ' ').join(',')})`

@@ -189,16 +189,35 @@ export function mergedPlaces(places: number[]): Places {
   return out
 }
 
+/** Estimate: up to so many words, an insertion sort costs less than a call of `sort`. */
+const maxInsertedWords = 16
+
+function sortWords(words: string[]): void {
+  if (words.length > maxInsertedWords) return void words.sort(compareText)
+  for (let i = 1; i < words.length; i++) {
+    const word = words[i]
+    let at = i
+    for (; at > 0 && compareText(words[at - 1], word) > 0; at--) words[at] = words[at - 1]
+    words[at] = word
+  }
+}
+
 /** @param found each word with its places, in any order; none for words without */
 export function vectorOf(found: ReadonlyMap<string, number[]>): TsVector {
-  const words = [...found.keys()].sort(compareText)
-  const vector = new TsVector(
+  const words = [...found.keys()]
+  sortWords(words)
+  return checkedVector(
     words,
     words.map((w) => {
       const places = found.get(w)!
       return places.length === 0 ? undefined : places.length === 1 ? places : mergedPlaces(places)
     }),
   )
+}
+
+/** As the constructor, with the limit of a vector's size. */
+export function checkedVector(words: readonly string[], places: readonly (Places | undefined)[]): TsVector {
+  const vector = new TsVector(words, places)
   const size = sizeOf(vector)
   if (size > maxBytes)
     throw new DbError(

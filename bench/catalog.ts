@@ -137,6 +137,7 @@ const programs: Record<string, Omit<Entry, 'suite' | 'isDefault'>> = {
     seconds: 600,
     shown: /^(document|key-value|graph three|radius.*8 clients)|^time series: (ingest|aggregate by hour;|size).*DuckDB/,
   },
+  'tpch-writes': { about: 'TPC-H at scale 0.1 beside writes', program: 'tpch-writes.ts', seconds: 90, runs: 1 },
   search: {
     about: 'Filtered vector search beside pgvector, and ranked text search',
     program: 'search.ts',

@@ -89,6 +89,8 @@ export const executorKnobs = {
   topSortSlackBytes: threshold(1 << 20, 0),
   /** Arrays of each kind that a thread keeps for the vectors of later batches. They take 13 KiB a set. */
   maxPooledVectors: threshold(128, 1),
+  /** A growing hash table with so many integer keys also addresses them directly, if they are dense. */
+  minDenseGroups: threshold(2048, 2, 40),
   /** A scan that returns rows decodes them one by one, until its cursor brings this many at once. */
   minVectorEntries: threshold(32, 1),
   /** Rows in the first batch that is collected from an operator without batches. */

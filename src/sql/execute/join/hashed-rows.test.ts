@@ -19,6 +19,7 @@ const rarely = (unusual: readonly Value[], usual: Value) =>
 let rising = 0
 const kinds: Record<string, [oid: number, draw: () => Value]> = {
   dense: [int8Oid, () => signed(1000)],
+  many: [int8Oid, () => signed(3000 + rising++)],
   ascending: [int8Oid, () => (rising = (rising + random.below(2)) % 3000)],
   sparse: [int8Oid, () => 2 ** 40 + 97 * signed(1000)],
   wide: [int8Oid, () => rarely([2n ** 53n, -(2n ** 63n)], signed(2 ** 31))],

@@ -2,6 +2,7 @@
  * The hash table of joins, groups, DISTINCT, set operations and lists. It numbers distinct keys from 0, in the order in which
  * they first come. NULL equals NULL.
  */
+import { knobs } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Arena, zeros } from './arena.ts'
@@ -38,8 +39,9 @@ export class KeyTable {
   #shift = Math.clz32(2 * maxKeptKeys - 1)
   /** The keys that are in the slots. Single keys that ascend are numbered without them. */
   #hashed = 0
-  /** Set by `seal`, until a long batch pays for the arrays below. */
-  #isAddressable = false
+  #isSealed = false
+  /** The count when the arrays below were built. Before `seal` they may lack keys, and only spare `insert` most of its searches. */
+  #addressedKeys = 0
   /** For the integers of one key column from `#least` on: a bit for each, and if they are dense a number + 1. */
   #bitmap = noIntegers
   #direct = noIntegers
@@ -63,8 +65,8 @@ export class KeyTable {
     const tables = (spare[this.#width] ??= [])
     if (this.#keys.length > maxKeptKeys * this.#width || this.#slots.length > 2 * maxKeptKeys) return
     if (this.#width > maxSpareWidth || tables.length === maxSpareTables) return
-    this.count = this.#hashed = this.#sealedColumn = 0
-    this.#isAddressable = false
+    this.count = this.#hashed = this.#addressedKeys = this.#sealedColumn = 0
+    this.#isSealed = false
     this.#slots.fill(0)
     this.#direct = this.#bitmap = noIntegers
     for (const column of this.#columns) column.clear()
@@ -89,6 +91,26 @@ export class KeyTable {
       const numbers = this.insert(combined.keys, types, combined.keys[0].count, arena)
       return takeIntegers(numbers, combined.codes, count, arena)
     }
+    const [key] = keys
+    if (this.#width > 1 || this.#hashed < knobs.minDenseGroups || key.kind !== 'number' || key.nulls !== undefined)
+      return this.#insertCodes(keys, types, count, arena)
+    if (this.count >= 2 * this.#addressedKeys) this.#address()
+    if (this.#direct.length === 0) return this.#insertCodes(keys, types, count, arena)
+    const [out, rows] = [arena.integers(), arena.integers()]
+    this.#findDirectly(key.numbers, count, out)
+    let missing = 0
+    for (let i = 0; i < count; i++) if (out[i] < 0) rows[missing++] = i
+    if (missing === 0) return out
+    const numbers = this.#insertCodes([key.take(rows, missing, arena)], types, missing, arena)
+    for (let i = 0; i < missing; i++) {
+      const at = key.numbers[rows[i]] - this.#least
+      out[rows[i]] = numbers[i]
+      if (at >>> 0 === at && at < this.#direct.length) this.#direct[at] = numbers[i] + 1
+    }
+    return out
+  }
+
+  #insertCodes(keys: readonly Vector[], types: readonly Type[], count: number, arena: Arena): Int32Array {
     this.#encode(keys, types, true, arena)
     this.#keys = withRoom(this.#keys, (this.count + count) * this.#width)
     const out = arena.integers()
@@ -147,7 +169,11 @@ export class KeyTable {
 
   /** Returns the integers of the column that the bitmap is for. */
   #addressed(keys: readonly Vector[]): Float64Array | undefined {
-    if (this.#isAddressable && (keys[0].count >= longBatch || this.count > maxKeptKeys)) this.#address()
+    if (!this.#isSealed) return undefined
+    if (this.#addressedKeys !== this.count) {
+      if (keys[0].count < longBatch && this.count <= maxKeptKeys) return undefined
+      this.#address()
+    }
     const { kind, nulls, numbers } = keys[this.#sealedColumn]
     return this.#bitmap.length > 0 && kind === 'number' && nulls === undefined ? numbers : undefined
   }
@@ -166,25 +192,28 @@ export class KeyTable {
 
   /** Speeds up `find` once all keys are there. */
   seal(): void {
-    this.#isAddressable = this.#width > 0
+    this.#isSealed = true
+    this.#addressedKeys = 0
   }
 
   #address(): void {
-    this.#isAddressable = false
+    this.#addressedKeys = this.count
+    this.#direct = this.#bitmap = noIntegers
     const [keys, width, room] = [this.#keys, this.#width, maxWordsPerKey * this.count + freeWords]
     // Of several columns, the one whose values lie furthest apart is likely to reject most.
     let range = width === 1 ? 0 : this.count
-    let isSealed = false
+    let hasColumn = false
     for (let k = 0; k < width; k++) {
       const [least, most] = this.#boundsOf(k)
       if (!(most - least >= range && most - least < Math.min(32 * room, 2 ** 30))) continue
       range = most - least + 1
       this.#least = least
       this.#sealedColumn = k
-      isSealed = true
+      hasColumn = true
     }
-    if (!isSealed) return
+    if (!hasColumn) return
     const isDirect = width === 1 && range <= room
+    if (!isDirect && !this.#isSealed) return
     if (isDirect) this.#direct = new Int32Array(range)
     this.#bitmap = new Int32Array(Math.ceil(range / 32))
     for (let n = 0; n < this.count; n++) {

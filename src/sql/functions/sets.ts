@@ -97,14 +97,16 @@ function explodeAcl(array: SqlArray, context: TypeContext): Iterable<SqlRecord> 
   const types = [26, 26, 25, 16].map(builtinType)
   const names = ['grantor', 'grantee', 'privilege_type', 'is_grantable']
   const role = (name: string) => (name === '' ? 0 : context.names.lookup('regrole', name))
-  return array.items.flatMap((item: Value) => {
-    const match = /^(.*)=([a-zA-Z*]*)\/(.*)$/.exec(item as string)
-    if (match === null) return []
-    const [, grantee, letters, grantor] = match
-    return [...letters.matchAll(/([a-zA-Z])(\*?)/g)].map(([, letter, star]) => {
-      return new SqlRecord(types, [role(grantor), role(grantee), privilegeNames[letter], star === '*'], names)
-    })
-  })
+  const rows: SqlRecord[] = []
+  for (const item of array.items) {
+    const [, grantee, letters = '', grantor] = /^(.*)=([a-zA-Z*]*)\/(.*)$/.exec(item) ?? []
+    if (letters === '') continue
+    const [from, to] = [role(grantor), role(grantee)]
+    for (let i = 0; i < letters.length; i++)
+      if (letters[i] !== '*')
+        rows.push(new SqlRecord(types, [from, to, privilegeNames[letters[i]], letters[i + 1] === '*'], names))
+  }
+  return rows
 }
 
 /** information_schema's helper: the items with their subscripts. */

@@ -43,6 +43,10 @@ const workload = [
   `select * from information_schema.table_constraints t join information_schema.key_column_usage using (constraint_schema, constraint_name)
     where t.table_schema = 'x' and t.table_name = 'item'`,
   "select * from pg_indexes where schemaname = 'x' and tablename = 'item'",
+  "select pg_get_triggerdef(10), pg_get_ruledef(10), to_regproc('missing')",
+  'create publication news for table x.item',
+  "select * from pg_get_publication_tables('news')",
+  'drop publication news',
   'drop function x.touch cascade; drop type x.mood cascade',
   'drop schema x cascade',
 ]

@@ -37,7 +37,7 @@ export function collect<Request, Response>(
 ): Gathered<Response>['responses'] {
   const x = session.running!
   const nodes = allowedValues(bounds, 'node_id')?.map(Number)
-  const key = JSON.stringify([request, nodes])
+  const key = request === null && nodes === undefined ? '' : JSON.stringify([request, nodes])
   if (!x.shared.has(asked)) x.shared.set(asked, new Map())
   const gathering: Map<string, { responses?: Gathered<Response>['responses'] }> = x.shared.get(asked)
   if (!gathering.has(key)) gathering.set(key, {})

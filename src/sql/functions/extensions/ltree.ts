@@ -36,30 +36,39 @@ function matchesPattern(path: string, pattern: string): boolean {
   const labels = labelsOf(path)
   /** Ascending. */
   let reached = [0]
-  for (const { alternatives, negated, least, most } of patternOf(pattern)) {
+  for (const item of patternOf(pattern)) {
     const next: number[] = []
     for (const start of reached)
-      for (let at = start; at - start <= most; at++) {
-        charge(1)
-        if (at - start >= least && (next.length === 0 || at > next[next.length - 1])) next.push(at)
-        if (at === labels.length) break
-        if (alternatives.length > 0 && alternatives.some((one) => matchesLabel(one, labels[at])) === negated) break
+      for (let at = start; at - start <= item.most; at++) {
+        if (at - start >= item.least && (next.length === 0 || at > next[next.length - 1])) next.push(at)
+        if (at === labels.length || !accepts(item, labels[at])) break
       }
+    if (next.length === 0) return false
     reached = next
   }
-  return reached.at(-1) === labels.length
+  return reached[reached.length - 1] === labels.length
+}
+
+function accepts({ alternatives, negated }: PathItem, label: string): boolean {
+  charge(1)
+  for (const one of alternatives) if (matchesLabel(one, label)) return !negated
+  return negated || alternatives.length === 0
+}
+
+function holds(search: LabelSearch, labels: readonly string[]): boolean {
+  if (!('operator' in search)) {
+    for (const label of labels) if (matchesLabel(search, label)) return true
+    return false
+  }
+  const { operator, operands } = search
+  if (operator === '!') return !holds(operands[0], labels)
+  for (const operand of operands) if (holds(operand, labels) === (operator === '|')) return operator === '|'
+  return operator === '&'
 }
 
 function matchesSearch(path: string, text: string): boolean {
   charge(path.length + text.length)
-  const labels = labelsOf(path)
-  const holds = (search: LabelSearch): boolean => {
-    if (!('operator' in search)) return labels.some((label) => matchesLabel(search, label))
-    return search.operator === '|'
-      ? search.operands.some(holds)
-      : search.operands.every(holds) === (search.operator === '&')
-  }
-  return holds(searchOf(text))
+  return holds(searchOf(text), labelsOf(path))
 }
 
 function itemsOf({ items, dimensions }: SqlArray): readonly string[] {
@@ -132,7 +141,7 @@ const inArray =
   (paths: SqlArray, other) =>
     itemsOf(paths).some((path) => test(path, other))
 const anyMatchesAny = (paths: SqlArray, patterns: SqlArray): boolean =>
-  itemsOf(patterns).some((pattern) => inArray(matchesPattern)(paths, pattern))
+  itemsOf(patterns).some((pattern) => itemsOf(paths).some((path) => matchesPattern(path, pattern)))
 const firstOf =
   (test: Test): FunctionCode =>
   (paths: SqlArray, other) =>

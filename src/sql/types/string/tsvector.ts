@@ -362,7 +362,7 @@ function decodeVector(bytes: Uint8Array, start: number, end: number, client: Typ
       for (let j = 0; j < length; j++, at += 2) own[j] = (bytes[at] << 8) | bytes[at + 1]
       places[i] = own
     } else places[i] = undefined
-    if (i > 0 && compareText(words[i - 1], words[i]) >= 0) throw broken()
+    if (client !== undefined && i > 0 && compareText(words[i - 1], words[i]) >= 0) throw broken()
   }
   if (client === undefined) return new TsVector(words, places)
   if (at !== end || !words.every(isLexeme) || places.some((own) => own?.some((place) => positionOf(place) === 0)))

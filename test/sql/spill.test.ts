@@ -28,6 +28,8 @@ const queries = [
   'select s from longer union select k::text from t',
   'select distinct on (k) k, s from t order by k, s',
   'select id, s, n from t order by s desc, id offset 10',
+  "select id, s, row_number() over (order by nullif(left(s, 6), 'name 1') desc, md5(k::text)::uuid, id) from t",
+  "select id, row_number() over (order by k % 3, nullif(left(s, 7), 'name 22')::varchar nulls first, s::char(120), id) from t",
   // Grouping sets: each of those that has no room.
   'select k, s, grouping(k, s) as g, count(*), sum(n) from t group by grouping sets ((k), (s), (k, s), ())',
   'select id % 7 as m, nullif(k, 9) as v, count(*) as c, max(s) from t group by rollup (1, 2)',

@@ -168,7 +168,7 @@ export class MergeCursor implements EngineCursor {
     if (this.#reverse && source.compareKey(this.#start.view, 0, this.#start.length) < 0) return
     const sources = this.#sources
     const n = this.#count++
-    source.noteKey(this.#prefix)
+    if (this.#all.length > 1) source.noteKey(this.#prefix)
     // What has just moved is mostly still near the front.
     let i = 0
     for (; i < n; i++) {

@@ -16,8 +16,11 @@ import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { type Condition, Filter, union } from '../operators/basic.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
+import { Arena } from '../vector/arena.ts'
+import { BareBatch } from '../vector/batch.ts'
+import { JoinedBatch } from '../vector/column-store.ts'
 import { evaluateAll } from '../vector/evaluate.ts'
-import { BatchReader } from '../vector/rows.ts'
+import { BatchReader, batchRows } from '../vector/rows.ts'
 import { workOf } from '../work.ts'
 import { HashedRows } from './hashed-rows.ts'
 import type { KeyPart } from './join.ts'
@@ -51,7 +54,7 @@ export class AutomaticIndex extends Operator {
   readonly #options: AutomaticIndexOptions
   readonly #search: Operator
   /** What is open: one of the inputs, or none while the table is asked. */
-  #input: Pick<Operator, 'open' | 'next' | 'close'> | undefined
+  #input: BatchReader | undefined
   /** Being filled. */
   #filling: HashedRows | undefined
   #bytes = 0
@@ -65,6 +68,9 @@ export class AutomaticIndex extends Operator {
   #held = false
   #count = 0
   #hasBuilt = false
+  /** Reads `#search`, and outputs the table's rows, for a consumer of batches. */
+  #searchReader!: BatchReader
+  readonly #arena = new Arena()
 
   constructor(options: AutomaticIndexOptions) {
     super()
@@ -94,6 +100,7 @@ export class AutomaticIndex extends Operator {
     this.#read = union(read, new Set(this.produces()))
     all.require(this.#read)
     this.#search.require(read)
+    this.#searchReader = new BatchReader(this.#search, this.#read, () => false)
   }
   open(x: Execution): void {
     const { all, kept, registers, epoch, rent } = this.#options
@@ -121,18 +128,28 @@ export class AutomaticIndex extends Operator {
       this.#reader = new BatchReader(all, this.#read, () => false)
       this.#bytes = 0
     }
-    this.#input = builds ? this.#reader! : this.#search
+    this.#input = builds ? this.#reader! : this.#searchReader
     this.#input.open(x)
   }
   next(x: Execution): Step {
+    return this.#step(x, false)
+  }
+  override get hasBatches(): boolean {
+    return this.#options.condition === undefined && this.#options.test.tests !== undefined
+  }
+  override nextBatch(x: Execution): Step {
+    return this.#step(x, true)
+  }
+  #step(x: Execution, inBatches: boolean): Step {
     if (this.#filling !== undefined) {
       const step = this.#fill(x, this.#filling)
       if (step !== END) return step
     }
-    if (this.#table !== undefined) return this.#find(x, this.#table)
+    if (this.#table !== undefined) return inBatches ? this.#findBatch(x, this.#table) : this.#find(x, this.#table)
     const { kept } = this.#options
     const { work } = x.session
-    const step = this.#input!.next(x)
+    const step = inBatches ? this.#input!.nextBatch(x) : this.#input!.next(x)
+    this.batch = this.#input!.batch
     if (x.r[kept] !== tooLarge) x.r[kept] += x.session.work - work
     return step
   }
@@ -169,13 +186,13 @@ export class AutomaticIndex extends Operator {
     all.close(x)
     this.#input = undefined
     if (this.#table === undefined) {
-      this.#input = this.#search
-      this.#search.open(x)
+      this.#input = this.#searchReader
+      this.#input.open(x)
     }
     return END
   }
-  #find(x: Execution, table: HashedRows): Step {
-    const { asked, condition } = this.#options
+  #start(x: Execution, table: HashedRows): void {
+    const { asked } = this.#options
     if (!this.#started) {
       this.#chain =
         table.heads[
@@ -186,6 +203,29 @@ export class AutomaticIndex extends Operator {
         ]
       this.#started = true
     }
+  }
+  #findBatch(x: Execution, table: HashedRows): Step {
+    const arena = this.#arena
+    const hasReturned = this.batch !== undefined
+    this.batch = undefined
+    arena.advance()
+    this.#start(x, table)
+    if (this.#chain < 0) return END
+    if (hasReturned && x.spent) return YIELD
+    const rows = arena.integers()
+    let count = 0
+    for (
+      const most = batchRows(x, this.rowGoal, 0);
+      this.#chain >= 0 && count < most;
+      this.#chain = table.following[this.#chain]
+    )
+      rows[count++] = this.#chain
+    this.batch = new JoinedBatch(new BareBatch(count, arena, x.r), table.rows, rows, arena)
+    return ROW
+  }
+  #find(x: Execution, table: HashedRows): Step {
+    const { condition } = this.#options
+    this.#start(x, table)
     while (this.#chain >= 0) {
       if (!this.#held) {
         table.rows.load(this.#chain, x.r)
@@ -203,6 +243,8 @@ export class AutomaticIndex extends Operator {
     return END
   }
   close(x: Execution): void {
+    if (this.batch !== undefined) this.#arena.release()
+    this.batch = undefined
     this.#input?.close(x)
     this.#input = undefined
     this.#table = undefined

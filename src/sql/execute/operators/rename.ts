@@ -14,6 +14,8 @@ const presence = -100
 export class Rename extends OneInput {
   readonly #byColumn: ReadonlyMap<number, number>
   readonly #outputs: readonly number[]
+  /** The size of `#byColumn` that the next three were computed for. */
+  #known = 0
   #from: number[] = []
   #to: number[] = []
   #presence = -1
@@ -30,15 +32,13 @@ export class Rename extends OneInput {
     this.input.require(new Set(this.#outputs))
   }
   override open(x: Execution): void {
-    this.#from = []
-    this.#to = []
-    for (const [column, register] of this.#byColumn) {
-      if (column > 0) {
-        this.#from.push(this.#outputs[column - 1])
-        this.#to.push(register)
-      }
+    if (this.#known !== this.#byColumn.size) {
+      const columns = [...this.#byColumn].filter(([column]) => column > 0)
+      this.#from = columns.map(([column]) => this.#outputs[column - 1])
+      this.#to = columns.map(([, register]) => register)
+      this.#presence = this.#byColumn.get(presence) ?? -1
+      this.#known = this.#byColumn.size
     }
-    this.#presence = this.#byColumn.get(presence) ?? -1
     this.input.open(x)
   }
   next(x: Execution): Step {
@@ -74,6 +74,8 @@ export class LateRegisters extends Operator {
   #source: Operator | undefined
   /** The plan is complete, so the source may be made. */
   #isRequired = false
+  /** The size of `#byColumn` that `#presence` was read at. */
+  #known = 0
   #presence = -1
 
   constructor(make: (byColumn: ReadonlyMap<number, number>) => Operator, byColumn: ReadonlyMap<number, number>) {
@@ -105,7 +107,8 @@ export class LateRegisters extends Operator {
     return ROW
   }
   open(x: Execution): void {
-    this.#presence = this.#byColumn.get(presence) ?? -1
+    if (this.#known !== this.#byColumn.size) this.#presence = this.#byColumn.get(presence) ?? -1
+    this.#known = this.#byColumn.size
     this.source.open(x)
   }
   next(x: Execution): Step {

@@ -8,7 +8,6 @@ import { batchCapacity } from '../../../transaction/index.ts'
 import { sortFormOf } from '../../types/abbreviation.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { Eval, Execution, NodeDescription, Operator } from '../execution.ts'
-import { RowSerializer } from '../spill.ts'
 import { Arena } from '../vector/arena.ts'
 import { BareBatch, type Batch } from '../vector/batch.ts'
 import { JoinedBatch, RowStore } from '../vector/column-store.ts'
@@ -17,7 +16,7 @@ import { limitOf, union } from './basic.ts'
 import { KeySort, sortBytesPerRow } from './incremental-sort.ts'
 import { OneInput } from './one-input.ts'
 import { decodedBytes, keyColumn } from './sort-keys.ts'
-import { type CellOrder, cellOrder, rowOrder, type SortKey } from './sort-order.ts'
+import { type CellOrder, cellOrder, type SortKey } from './sort-order.ts'
 import { SortRuns } from './sort-runs.ts'
 
 export interface SortReport {
@@ -63,7 +62,8 @@ export class Sort extends OneInput {
   #spareRows = 0
   /** Set once the rows have exceeded the memory budget. */
   #runs: SortRuns | undefined
-  #merged: BatchReader | undefined
+  /** The same, once they are all written. */
+  #merged: SortRuns | undefined
 
   constructor(
     input: Operator,
@@ -135,7 +135,8 @@ export class Sort extends OneInput {
     return ROW
   }
   override skip(rows: number): number {
-    const skipped = this.#state === 'sorted' && this.#merged === undefined ? Math.min(rows, this.#left) : 0
+    if (this.#merged !== undefined) return this.#merged.skip(rows)
+    const skipped = this.#state === 'sorted' ? Math.min(rows, this.#left) : 0
     this.#at += skipped
     return skipped
   }
@@ -270,8 +271,7 @@ export class Sort extends OneInput {
     x.shrink(this.#bytes)
     this.#bytes = 0
     this.#arena.release()
-    this.#merged?.close(x)
-    if (this.#merged === undefined) this.#runs?.close()
+    this.#runs?.close()
     this.#rows = this.#kept = this.#sort = this.#runs = this.#merged = this.#pending = this.#last = undefined
     this.batch = undefined
   }
@@ -283,13 +283,14 @@ export class Sort extends OneInput {
   #spill(x: Execution): Step {
     const registers = this.#registers
     const types = (): Type[] => registers.map((r) => this.typeOfRegister(r)!)
-    this.#runs ??= new SortRuns(x, registers, new RowSerializer(types(), true), rowOrder(this.#keys, this.#positions))
+    this.#runs ??= new SortRuns(x, registers, types(), this.#keys)
     const step = this.#runs.write(x, this.#rows!, this.#sort!.order)
     if (step !== ROW) return step
     const isLast = this.#state === 'sorting'
     this.#restart(x, new RowStore(registers))
     if (!isLast) return ROW
-    this.#merged = new BatchReader(this.#runs, new Set(registers), () => false, this)
+    this.#merged = this.#runs
+    this.#merged.expect(this.rowGoal)
     this.#state = 'sorted'
     return ROW
   }

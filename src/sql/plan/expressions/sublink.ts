@@ -76,7 +76,7 @@ class SubPlan {
 
   #run(x: Execution, start: () => void, row: () => boolean): void {
     if (!this.running) {
-      if (x.tx.isRemote()) this.operator.expect(this.#link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
+      this.operator.expect(this.#link === 'exists' ? 1 : Number.POSITIVE_INFINITY)
       this.operator.open(x)
       this.running = true
       start()

@@ -216,6 +216,34 @@ for (const nodes of [1, 3])
         assert.ok(work < 90, `${work}`)
       })
 
+    test('a join reads no large table if a small one has no matching row', async (t) => {
+      await client.query('create table kind as select g as id, g as n from generate_series(1, 5) g')
+      const from = 'wide v join wide w on w.k = v.n'
+      for (const [n, count] of [
+        [9, '0'],
+        [2, '1'],
+      ])
+        for (const rest of [
+          `join kind on kind.id = w.n and kind.n = ${n}`,
+          `where exists (select from kind where id = w.n and n = ${n})`,
+        ]) {
+          const [rows, work] = await run(t, `select count(*) from ${from} ${rest}`)
+          assert.deepEqual(rows, [count])
+          assert.ok(n === 2 || work < 5, `${work}`)
+        }
+      const [lines] = await run(t, `explain analyze select from ${from} join kind on kind.id = w.n and kind.n = 9`)
+      assert.match(lines.join(), /^Empty Check/)
+    })
+
+    test('a semi join stops reading its subquery once every row has a match', async (t) => {
+      const [rows, work] = await run(
+        t,
+        'select count(*) from a where id < 4 and exists (select from wide where wide.k = a.n)',
+      )
+      assert.deepEqual(rows, ['3'])
+      assert.ok(work < 20, `${work}`)
+    })
+
     test('a query with a volatile call never starts again', async (t) => {
       const sql = `select nextval('calls') union all select count(*) from ${exploding} where a.id <= 100`
       assert.deepEqual((await run(t, sql))[0], ['1', '1000'])

@@ -156,6 +156,10 @@ export const plannerKnobs = {
   maxReplanHeldRows: threshold(128, 1, 3),
   /** For so many rows that a hash join expects to hash, it first reads one of the other side. */
   hashedRowsPerPeekedRow: threshold(64, 0.1),
+  /** A join first probes a small table if that costs at most this much, and this share of the join. */
+  maxEmptyCheckCost: threshold(5, 0, 1e9),
+  /** See `maxEmptyCheckCost`. */
+  emptyCheckCostShare: threshold(0.02, 1e9),
   /** Bounds the planning work that feedback causes for one statement. */
   maxFeedbackCorrections: threshold(8, 1),
   /** A plan that feedback has made is compared with its predecessor for so many runs. */
@@ -212,6 +216,7 @@ export const plannerProbes = [
   'adaptiveJoins',
   'cardinalityFeedback',
   'replanning',
+  'emptyCheck',
   'replacementPlanRejected',
   'estimatesByValue',
   'rareElementsDropped',

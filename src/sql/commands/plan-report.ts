@@ -49,6 +49,7 @@ const hidden = new Set([
   'Late Fetch',
   'Search',
   'Replanning',
+  'Empty Check',
 ])
 /** Nodes that have conditions of their own: what is tested right above them is shown as theirs. */
 const tests = /Scan|Join|Loop|Aggregate/

@@ -70,6 +70,7 @@ export class HashJoin extends Join {
   #nullRow = 0
   /** Of a right or full join: 1 for each right row that has matched. */
   #marks: Uint8Array | undefined
+  #marked = 0
   /** The left batch, each row's next match or -1, and the next row, which may have matched already. */
   #probed: Batch | undefined
   #matches: Int32Array | undefined
@@ -288,7 +289,20 @@ export class HashJoin extends Join {
   #markMatches(): Step {
     const [marks, matches, { following }] = [this.#marks!, this.#matches!, this.#table!]
     for (const { count } = this.#probed!; this.#at < count; this.#at++)
-      for (let row = matches[this.#at]; row >= 0 && marks[row] === 0; row = following[row]) marks[row] = 1
+      for (let row = matches[this.#at]; row >= 0 && marks[row] === 0; row = following[row]) {
+        marks[row] = 1
+        this.#marked++
+      }
+    // The other left rows cannot change the result.
+    if (
+      this.#options.existence === 'semi' &&
+      this.#marked === this.#nullRow &&
+      !this.#options.readsBoth &&
+      !this.#options.hasEffects()
+    ) {
+      this.#phase = 'unmatched'
+      this.#at = 0
+    }
     return END
   }
   #readLeft(x: Execution): Step {
@@ -445,6 +459,7 @@ export class HashJoin extends Join {
     this.#table?.keys.release()
     this.batch = this.#table = this.#marks = this.#probed = this.#matches = this.#loader = undefined
     this.#at = 0
+    this.#marked = 0
     this.#hasMatched = false
     x.shrink(this.#bytes)
     this.#bytes = 0

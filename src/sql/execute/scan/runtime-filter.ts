@@ -2,6 +2,7 @@
 import { knobs, probe } from '../../../base/index.ts'
 import type { Operator } from '../execution.ts'
 import { HashJoin } from '../join/hash-join.ts'
+import { EmptyCheck } from '../operators/empty-check.ts'
 import type { Sort } from '../operators/sort.ts'
 import { Append } from './append.ts'
 import type { RuntimeFilter } from './scan-filter.ts'
@@ -25,7 +26,7 @@ function addFilter(scan: Operator, register: number | undefined, filter: Runtime
 /** Returns the hash joins from `top` down their left sides that keep no unmatched right rows, and the input below them. */
 function probeChain(top: Operator): { joins: HashJoin[]; scan: Operator } {
   const joins: HashJoin[] = []
-  let scan = top
+  let scan = top instanceof EmptyCheck ? top.input : top
   for (; scan instanceof HashJoin && scan.type !== 'right' && scan.type !== 'full'; scan = scan.left) joins.push(scan)
   return { joins, scan }
 }

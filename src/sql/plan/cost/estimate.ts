@@ -434,6 +434,11 @@ function equality(scope: PlanScope, left: Expr, right: Expr | undefined): number
   if (other !== undefined) {
     const otherDistinct = distinctCount(scope, right!)
     const even = 1 / Math.max(distinct, otherDistinct)
+    const [isKnown, isOtherKnown] = [column, other].map(
+      (one) => Boolean(one.statistics?.distinct) || isUnique(scope, one.relation, one.column),
+    )
+    // A guess does not outweigh a count: the unknown column most likely refers to the known one.
+    if (isKnown !== isOtherKnown) return 1 / (isKnown ? distinct : otherDistinct)
     if (statistics === undefined || other.statistics === undefined) return even
     // Values that were not there at ANALYZE may be all that a query joins.
     return Math.max(even / 10, joinFraction([statistics, distinct], [other.statistics, otherDistinct]))

@@ -39,6 +39,8 @@ export interface Item {
   readonly builder: PlanBuilder
   /** One table, whose scans are cheap to build. */
   readonly isTable?: boolean
+  /** Of a semi join: returns the rows without which it has none, if they are cheap to find (empty-check.ts). */
+  readonly required?: (budget: number) => Path | undefined
   /** Tables that can be divided: the item's rows are then the union of its rows for each part. */
   readonly tables?: readonly Rel[]
   /**
@@ -141,15 +143,20 @@ function joinGroup(items: readonly Item[], conditions: readonly Condition[], out
   )
   if (first < 0) throw new Error('no relation can be read first')
   if (items.length > knobs.maxExhaustiveJoinItems) return greedy(graph, first, alone[first]!)
-  // The cost of a greedy plan bounds the search. A plan that costs less than the search stays until it has run often.
+  // The cost of a greedy plan bounds the search. A plan that can save less than the search costs stays until it has run often.
   const known = items.length < knobs.minBoundedJoinItems ? undefined : greedy(graph, first, alone[first]!)
   const { observed } = items[0].builder
   const searchCost = 2 ** items.length * knobs.joinSearchCost
-  if (known !== undefined && known.cost < searchCost && !observed.isRepeated) {
-    observed.reconsiderAfter(Math.max(knobs.replacementTrialRuns, searchCost / known.cost))
+  if (known !== undefined && orderCost(known) < searchCost && !observed.isRepeated) {
+    observed.reconsiderAfter(Math.max(knobs.replacementTrialRuns, searchCost / orderCost(known)))
     return known
   }
-  return exhaustive(graph, known?.cost ?? Infinity) ?? known ?? greedy(graph, first, alone[first]!)
+  return exhaustive(graph, known) ?? known ?? greedy(graph, first, alone[first]!)
+}
+
+/** The part of a join's cost that depends on its order: every order returns the same rows. */
+function orderCost({ cost, rows }: Path): number {
+  return cost - rows * rowCost
 }
 
 /** The items in groups that conditions and lateral references hold together. */
@@ -279,7 +286,7 @@ function watched(
   const build = (): Operator =>
     edges === undefined
       ? path.build()
-      : observed.joins.watch(path.build(), { left, right, rows, cost: cost - path.rows * rowCost, edges })
+      : observed.joins.watch(path.build(), { left, right, rows, cost: orderCost(path), edges })
   return { rows, startup, cost, ordered, batched, signature, build }
 }
 
@@ -377,9 +384,9 @@ class Graph {
 
 /**
  * Every connected set of items from its best split in two. A set is a bit mask, so its subsets come before it.
- * @param bound the search drops what costs more
+ * @param known the search drops what costs more
  */
-function exhaustive(graph: Graph, bound: number): Joined | undefined {
+function exhaustive(graph: Graph, known: Path | undefined): Joined | undefined {
   const { items, edges, alone } = graph
   const full = (1 << items.length) - 1
   const best: (Joined | undefined)[] = new Array(full + 1).fill(undefined)
@@ -399,13 +406,15 @@ function exhaustive(graph: Graph, bound: number): Joined | undefined {
     if (mask === lowest) continue
     near[mask] = near[lowest] | near[mask ^ lowest]
     let chosen: Path | undefined
-    let rows: number | undefined
-    let limit = Math.min(Number.MAX_VALUE, bound * (1 + tolerance))
+    let rows = mask === full ? known?.rows : undefined
+    const bound = known === undefined ? Number.MAX_VALUE : mask === full ? known.cost : orderCost(known)
+    let limit = Math.min(Number.MAX_VALUE, bound + tolerance * (known?.cost ?? 0))
     for (let right = (mask - 1) & mask; right > 0; right = (right - 1) & mask) {
       const left = mask ^ right
-      if (least[left] > limit) continue
+      const forInputs = limit - (rows ?? 0) * (mask === full ? rowCost : rowCost - decodeCost)
+      if (least[left] > forInputs) continue
       const only = (right & (right - 1)) === 0 ? 31 - Math.clz32(right) : -1
-      if (only < 0 ? least[left] + least[right] > limit : (needed[only] & ~left) !== 0) continue
+      if (only < 0 ? least[left] + least[right] > forInputs : (needed[only] & ~left) !== 0) continue
       const l = best[left]!
       const r = best[right]
       const from = left & near[right]

@@ -15,6 +15,7 @@ import { compile } from '../expressions/compile.ts'
 import { constantOf } from '../expressions/constant-folding.ts'
 import { acts } from '../expressions/volatility.ts'
 import { built, compileAll, type Order, type Path } from '../paths/access-path.ts'
+import { withEmptyCheck } from './empty-check.ts'
 import { withImpliedEqualities } from './equivalence.ts'
 import type { Problem } from './from-problem.ts'
 import { inputCost } from './join-methods.ts'
@@ -96,6 +97,7 @@ function joinedPath(
       if (isTable && builder.context.reads)
         rel.laterConditions = late.filter((c) => c.rels.size === 1 && c.rels.has(rel))
     let operator = joined === undefined ? new OneRow() : built(joined)
+    if (items.length > 2 && available.size === 0) operator = withEmptyCheck(operator, joined!, items, early)
     for (const way of ways) {
       operator = joinedBy(way, operator)
       if (way !== ways[0] || joined?.signature === undefined) continue

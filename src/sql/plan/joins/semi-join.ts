@@ -16,6 +16,7 @@ import { normalize } from '../normalize/normalize.ts'
 import { hasOuterJoin } from '../normalize/outer-joins.ts'
 import { built, compileAll, type Path, rowCost } from '../paths/access-path.ts'
 import { type PlanBuilder, PlanScope, refersOut } from '../scope.ts'
+import { filteredTable } from './empty-check.ts'
 import { addFrom, emptyProblem } from './from-problem.ts'
 import {
   fitsInMemory,
@@ -37,6 +38,8 @@ export interface SemiJoin {
   wholeCost(): number
   /** The relations that it must follow. None if it has to follow all. */
   needs(): ReadonlySet<Rel>
+  /** See `Item.required`. */
+  required(budget: number): Path | undefined
 }
 
 interface SemiWay {
@@ -67,7 +70,7 @@ export function semiItem(join: SemiJoin, builder: PlanBuilder): Item {
     const [startup, cost] = [input.startup + way.startup, input.cost + way.cost]
     return { rows: way.rows, ordered: way.ordered, startup, cost, build: () => joinedBy(way, built(input)) }
   }
-  return { rels: new Set(), needs: join.needs(), builder, paths: () => [], joinTo }
+  return { rels: new Set(), needs: join.needs(), builder, paths: () => [], joinTo, required: join.required }
 }
 
 /** A join for the condition, undefined when it has another form. */
@@ -114,6 +117,7 @@ function make(scope: PlanScope, link: SubLink, type: 'semi' | 'anti'): SemiJoin 
   return {
     plan: (leftRows, ordered) => join().plan(leftRows, ordered),
     wholeCost: () => join().wholeCost(),
+    required: (budget) => (type === 'semi' ? join().required(budget) : undefined),
     needs: () => (acts(scope, link) ? new Set() : join().needs()),
   }
 }
@@ -164,12 +168,13 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
     unbatchedCost(rest, 1) === 0
   const plan = (leftRows: number, ordered: boolean): SemiWay => {
     const rows = leftRows * share
+    // Without left rows the subquery is not read. An estimate below one row is only half believed.
+    const chance = Math.min(1, (1 + leftRows) / 2)
     const hashCost =
       alone === undefined || keys.length === 0
         ? Number.POSITIVE_INFINITY
         : builder.penalty('hashjoin') +
-          alone.cost +
-          hashingCost(alone) +
+          chance * (alone.cost + hashingCost(alone)) +
           leftRows * rowCost +
           unbatchedCost(rest, leftRows)
     const whole = isOneTable(problem.items) && nested.length === 0 ? alone : undefined
@@ -178,7 +183,7 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
     // A page needs few of the left rows, and all of a hash table.
     const read = ordered && scope.query.limit !== undefined ? 0.1 : 1
     const swappedCost =
-      maySwap && !ordered ? swapped(alone!, leftRows) + builder.penalty('hashjoin') : Number.POSITIVE_INFINITY
+      maySwap && !ordered ? chance * swapped(alone!, leftRows) + builder.penalty('hashjoin') : Number.POSITIVE_INFINITY
     if (swappedCost < Math.min(hashCost, lookupsCost)) {
       const turned = keys.map((key) => ({ ...key, left: key.right, right: key.left }))
       const build = (left: Operator) => hashJoin('right', built(alone!), left, turned, rest, builder, type)
@@ -202,7 +207,8 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
     const build = (left: Operator) => lookupJoin(type, left, lookup)
     return { rows, ordered, startup: parameterized.startup, cost: lookupsCost, build }
   }
-  return { plan, needs: () => outerRels, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }
+  const required = (budget: number) => filteredTable(problem.items[0], own, budget)
+  return { plan, required, needs: () => outerRels, wholeCost: () => alone?.cost ?? Number.POSITIVE_INFINITY }
 }
 
 /** The cost of hashing the left rows instead, and marking those that the subquery's rows match. */

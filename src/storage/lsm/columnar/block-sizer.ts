@@ -7,6 +7,8 @@ import { descriptorBytes, descriptors, maxBlockRows } from './column-format.ts'
 
 /** Estimate: a column block has this many times the bytes of a row block. A point read that misses the cache loads them all. */
 const columnBlockFactor = 2
+/** Estimate: rows that take more by column are mostly strings, which such a read also decompresses. They get no larger blocks. */
+const maxNarrowBytes = 160
 /** Limit: the size of a column block's rows, in row blocks. */
 const maxRowBlocks = 16
 /** Estimate: time series get this many times the rows, over which headers and dictionaries spread. Point reads of them are rare. */
@@ -38,7 +40,10 @@ export class BlockSizer {
     this.#limit = maxRowBlocks * this.#blockBytes * (this.shape.isTimeSeries ? timeSeriesFactor / 2 : 1)
     if (this.shape.isTimeSeries) return false
     if (Math.abs(block.size / block.count - this.#entryBytes) > sizeTolerance * this.#entryBytes) this.#encode(block)
-    this.#limit = Math.min(this.#limit, columnBlockFactor * this.#ratio * this.#blockBytes)
+    this.#limit = Math.min(
+      this.#limit,
+      (this.#entryBytes > maxNarrowBytes * this.#ratio ? 1 : columnBlockFactor) * this.#ratio * this.#blockBytes,
+    )
     return false
   }
 

@@ -29,3 +29,22 @@ test('rows that an index finds', async (t) => {
       assert.deepEqual(await rows(rest.replaceAll('#', '')), await rows(rest.replaceAll('#', ' + 0')), rest)
   }
 })
+
+test('rows that an inverted index finds', async (t) => {
+  const db = await session(await start(t, `${schema}; create index on t using gin ((array[kind % 2]))`, {}, 1), 1)
+  const rows = (where: string) =>
+    column(db, `select concat_ws(' ', id, ctid, xmin, length(note), later) from t where ${where} order by id + 0`)
+  const { mock } = t.mock.method(LsmEngine.prototype, 'get')
+  await db.query('begin; set enable_seqscan = off')
+  assert.equal((await rows('array[kind % 2] @> array[0]')).length, 2222)
+  assert.ok(mock.callCount() < 300, `${mock.callCount()} searches`)
+  mock.restore()
+  for (const change of [
+    'delete from t where id % 5 = 0',
+    'update t set kind = 1 where array[kind % 2] @> array[0] and at > 3000',
+    'commit',
+  ]) {
+    await db.query(change)
+    assert.deepEqual(await rows('array[kind % 2] @> array[0]'), await rows('kind % 2 = 0'))
+  }
+})

@@ -1,9 +1,12 @@
-/** Fetches the rows of a key scan and filters them. Rows on other nodes are requested a window at a time. */
+/** Fetches the rows of a key scan, a window of keys at a time (row-fetch.ts), and filters them. */
 
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { copyOf, hasOutOfLine } from '../../../encoding/index.ts'
+import { batchCapacity, type EntryBatch } from '../../../storage/index.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { RowDecoder } from './decoder.ts'
-import { type KeyScan, rowKeyOf } from './key-scan.ts'
+import type { KeyScan } from './key-scan.ts'
+import { RowFetch } from './row-fetch.ts'
 import { type ScanOptions, TableScan } from './scan.ts'
 
 /** A scan that reads rows by their keys. */
@@ -28,9 +31,11 @@ export interface ExactSearch {
 
 export class KeyedScan extends FetchingScan {
   readonly #source: KeyScan
-  readonly #window: Uint8Array[] = []
+  /** The window of keys, and the next row of its current batch. */
+  #fetch: RowFetch | undefined
   #at = 0
   #size = 0
+  #fetched = 0
   #filling = true
   #ended = false
   readonly #exact: ExactSearch | undefined
@@ -56,16 +61,11 @@ export class KeyedScan extends FetchingScan {
     if (this.#exact !== undefined && this.needed !== undefined)
       this.#exactDecoder ??= this.decoderOf(new Set([...this.needed, ...this.#exact.uses]))
     this.#source.open(x)
-    this.#size = 0
-    this.#startWindow()
-    this.#ended = false
-    this.held = false
-  }
-
-  #startWindow(): void {
-    this.#window.length = 0
-    this.#at = 0
+    this.#fetch?.release()
+    this.#fetch = RowFetch.take(this.options.access.descriptor.storage)
+    this.#size = this.#at = this.#fetched = 0
     this.#filling = true
+    this.#ended = this.held = false
   }
 
   next(x: Execution): Step {
@@ -76,22 +76,40 @@ export class KeyedScan extends FetchingScan {
   }
 
   #nextRow(x: Execution): Step {
-    const window = this.#window
-    for (;;) {
+    for (const fetch = this.#fetch!; ; ) {
+      if (this.#at < fetch.batch.count) return x.tick() ? YIELD : this.#load(x, fetch.batch)
       const filled = this.#filling ? this.#fill(x) : ROW
       if (filled !== ROW) return filled
-      if (this.#at === window.length) {
+      fetch.startBatch()
+      this.#at = 0
+      if (fetch.at === fetch.count) {
         if (this.#ended) return END
         this.#size = Math.min(knobs.prefetchWindowRows, 4 * this.#size)
-        this.#startWindow()
+        fetch.clear()
+        this.#filling = true
         continue
       }
       if (x.tick()) return YIELD
-      if (x.tx.want(window[this.#at])) for (let i = this.#at + 1; i < window.length; i++) x.tx.want(window[i])
-      const step = this.fetchRow(x, window[this.#at], -1, this.#exact?.isExact() ? this.#exactDecoder : undefined)
-      if (step !== WAIT) this.#at++
-      if (step !== END) return step
+      const most = Math.min(batchCapacity, x.pace, Math.max(1, this.rowGoal, this.#fetched))
+      const step = fetch.addRows(x, most, !this.readsTuples)
+      this.#fetched += fetch.batch.count
+      if (step === WAIT) return WAIT
     }
+  }
+
+  #load(x: Execution, { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, timestamps }: EntryBatch): Step {
+    const i = this.#at
+    const from = slabs[slab[i]]
+    const decoder = (this.#exact?.isExact() && this.#exactDecoder) || this.decoder!
+    const key = (): Uint8Array => copyOf(from.bytes, keyStart[i], keyEnd[i])
+    if (this.needsLargeValues && from.columns === undefined && hasOutOfLine(from.bytes, valueStart[i])) {
+      if (this.fetchRow(x, key(), -1, decoder) === WAIT) return WAIT
+    } else {
+      decoder.read(x.r, from, valueStart[i])
+      if (this.wantsPseudo) this.pseudo(x, key, timestamps[i], from, valueStart[i], valueEnd[i])
+    }
+    this.#at++
+    return ROW
   }
 
   #fill(x: Execution): Step {
@@ -100,10 +118,10 @@ export class KeyedScan extends FetchingScan {
       Math.max(knobs.minKeyedScanWindow, x.tx.isRemote('read') ? this.rowGoal : 0),
     )
     const source = this.#source
-    const { storage } = this.options.access.descriptor
-    while (!this.#ended && this.#window.length < this.#size) {
+    const fetch = this.#fetch!
+    while (!this.#ended && fetch.count < this.#size) {
       const step = source.next(x)
-      if (step === ROW) this.#window.push(rowKeyOf(storage, source.bytes, source.start, source.end))
+      if (step === ROW) fetch.add(source.bytes, source.start, source.end, 0)
       else if (step === END) this.#ended = true
       else return step
     }
@@ -113,6 +131,8 @@ export class KeyedScan extends FetchingScan {
 
   close(x: Execution): void {
     this.#source.close(x)
+    this.#fetch?.release()
+    this.#fetch = undefined
   }
 
   describe(): NodeDescription {

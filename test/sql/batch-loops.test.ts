@@ -61,6 +61,12 @@ const queries = [
   'select p.id, l.* from pick p, lateral (select * from line where item = p.item order by number desc limit 2) l',
   `select p.id, x.* from pick p left join lateral
     (select l.number, i.code from line l join item i on i.id = l.number where l.item = p.item offset 0) x on true`,
+  ...['id < 0', 'id = 9', 'id < 40', 'id < 1300'].flatMap((kept) =>
+    ['', "and i.code > 'c' || p.item and i.size > 8", 'and 9 / (p.id - 40 - i.size) > 3'].map(
+      (test) => `select count(*), sum(hashtext(r::text)) from (select row_number() over (), p.id, i.code
+        from pick p, (select * from item where ${kept} offset 0) i where p.id < 60 ${test}) r`,
+    ),
+  ),
   ...['', 'all'].map(
     (all) => `with recursive t(id, path) as (select id, array[size] from item where id < 6
       union ${all} select i.id, path[2:] || i.size from item i join t on i.parent = t.id) select * from t`,

@@ -1,12 +1,12 @@
 /**
  * A nested loop that takes and gives batches. A matcher joins a slice of left rows at a time: an index scan looks them all
- * up together (index-matcher.ts), and any other right side runs once for each (expansion.ts). A short loop, or one whose
+ * up together (index-matcher.ts), a materialized side is paired with them (pair-matcher.ts), and any other runs once for each (expansion.ts). A short loop, or one whose
  * order of work a user could see, stays with the rows of its base class.
  */
 import { END, knobs, ROW, type Step } from '../../../base/index.ts'
 import type { Execution, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
-import { Filter, union } from '../operators/basic.ts'
+import { type Condition, Filter, union } from '../operators/basic.ts'
 import { LateRegisters } from '../operators/rename.ts'
 import { IndexScan } from '../scan/index-scan.ts'
 import { FunctionScan } from '../scan/sources.ts'
@@ -16,6 +16,7 @@ import { workOf } from '../work.ts'
 import { Expansion } from './expansion.ts'
 import { IndexMatcher } from './index-matcher.ts'
 import { type LoopType, NestedLoop } from './join.ts'
+import { PairMatcher } from './pair-matcher.ts'
 
 export interface Matcher {
   readonly batch: Batch | undefined
@@ -32,6 +33,8 @@ export interface BatchLoopOptions {
   readonly isOrderVisible: () => boolean
   /** Whether many rows are expected, and their reads need no requests. */
   readonly isLong: boolean
+  /** Tests each pair of a materialized right side. */
+  readonly condition?: Condition | undefined
 }
 
 function isFunctionScan(operator: Operator): boolean {
@@ -51,14 +54,14 @@ export class BatchLoop extends NestedLoop {
   #isMatching = false
 
   constructor(type: LoopType, left: Operator, right: Operator, uses: ReadonlySet<number>, options: BatchLoopOptions) {
-    super(type, left, right, undefined, uses)
+    super(type, left, right, options.condition, uses)
     this.#options = options
   }
   override get joinedLeftRows(): number {
     return this.leftRows - (this.#isMatching ? this.#matcher!.waiting : 0)
   }
   override require(needed: ReadonlySet<number>): void {
-    this.requireWith(needed, this.rightUses)
+    this.requireWith(this.condition === undefined ? needed : union(needed, this.condition.uses), this.rightUses)
   }
   /** @param left the registers of the left side that the join itself reads */
   protected requireWith(needed: ReadonlySet<number>, left: ReadonlySet<number>): void {
@@ -79,6 +82,7 @@ export class BatchLoop extends NestedLoop {
   #makeMatcher(): Matcher | null {
     const { left, right } = this
     const { isLong } = this.#options
+    if (this.readsRightOnce) return (isLong && PairMatcher.of(this)) || null
     const uses = [...this.rightUses].filter((register) => left.produced().has(register))
     const lookups = isLong ? IndexMatcher.of(this, uses) : undefined
     if (lookups !== undefined) return lookups

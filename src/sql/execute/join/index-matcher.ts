@@ -95,9 +95,9 @@ export class IndexMatcher implements Matcher {
     this.#at = this.#matches = 0
     if (step !== ROW) return step
     const { count, arena } = scan.batch!
-    const entries = scan.batch!.column(entryPosition).boxed()
+    const entries = scan.batch!.column(entryPosition)
     const owners = (this.#owners = arena.integers())
-    for (let i = 0; i < count; i++) owners[i] = scan.outerRowOf(entries[i])
+    for (let i = 0; i < count; i++) owners[i] = scan.outerRowOf(entries.valueAt(i))
     this.#matches = count
     return ROW
   }
@@ -129,7 +129,7 @@ export class IndexMatcher implements Matcher {
 }
 
 /** Left rows beside right ones. */
-class PairBatch extends Batch {
+export class PairBatch extends Batch {
   readonly #left: Batch
   readonly #right: Batch | undefined
   readonly #registers: readonly number[]

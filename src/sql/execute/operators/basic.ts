@@ -1,7 +1,7 @@
-/** The simple operators: one row, filter, projection, limit, materialized rows, values, append. */
-import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+/** The simple operators: one row, filter, projection, limit, values, append. */
+import { DbError, END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Prefetcher } from '../../../transaction/index.ts'
-import type { Type, Value } from '../../types/type.ts'
+import type { Value } from '../../types/type.ts'
 import { type Eval, type Execution, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
@@ -11,7 +11,6 @@ import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import type { Expression } from '../vector/term.ts'
 import { OneInput } from './one-input.ts'
-import { KeptRows } from './row-store.ts'
 
 /** One empty row: a query without FROM. */
 export class OneRow extends Operator {
@@ -401,68 +400,6 @@ export class LimitWithTies extends OneInput {
   }
   describe(): NodeDescription {
     return { name: 'Limit' }
-  }
-}
-
-/** Keeps its input's rows to be read again, until it is closed: the inner side of a nested loop. */
-export class Materialize extends OneInput {
-  readonly typeOfRegister: (register: number) => Type | undefined
-  #registers: number[] = []
-  #rows: KeptRows | undefined
-  #complete = false
-  #at = 0
-
-  constructor(input: Operator, typeOfRegister: (register: number) => Type | undefined) {
-    super(input)
-    this.typeOfRegister = typeOfRegister
-  }
-  override require(needed: ReadonlySet<number>): void {
-    const produced = this.input.produced()
-    this.#registers = [...needed].filter((r) => produced.has(r))
-    this.input.require(needed)
-  }
-  override open(x: Execution): void {
-    this.#at = 0
-    if (this.#rows !== undefined) return
-    this.#rows = new KeptRows(this.#registers.map(this.typeOfRegister))
-    this.#complete = false
-    this.input.open(x)
-  }
-  next(x: Execution): Step {
-    const rows = this.#rows!
-    const registers = this.#registers
-    if (this.#at < rows.count) {
-      const row = rows.find(x, this.#at)
-      if (row === undefined) return this.#wait(x, rows)
-      this.#at++
-      for (let i = 0; i < row.length; i++) x.r[registers[i]] = row[i]
-      return ROW
-    }
-    if (this.#complete) return END
-    if (rows.waiting) return this.#wait(x, rows)
-    const step = this.input.next(x)
-    if (step === ROW) {
-      rows.push(
-        x,
-        registers.map((r) => x.r[r]),
-      )
-      this.#at++
-      rows.overflows(x)
-    } else if (step === END) this.#complete = true
-    return step
-  }
-  #wait(x: Execution, rows: KeptRows): Step {
-    x.blocker = rows
-    return WAIT
-  }
-  override close(x: Execution): void {
-    if (this.#rows === undefined) return
-    this.input.close(x)
-    this.#rows.close(x)
-    this.#rows = undefined
-  }
-  describe(): NodeDescription {
-    return { name: 'Materialize' }
   }
 }
 

@@ -137,7 +137,11 @@ export class StoredBatch extends Batch {
   protected load(register: number): Vector {
     const { count, rows } = this
     const source = this.#source
-    if (register === entryPosition) return valueVector(Array.from(rows.subarray(0, count)))
+    if (register === entryPosition) {
+      const positions = this.arena.numbers()
+      positions.set(rows.subarray(0, count))
+      return numberVector('number', positions, undefined, count)
+    }
     const column = source.columnOf(register)
     if (column === undefined) return constantVector(source.outer[register] ?? null, count)
     if (column === 0) return valueVector(newValues(count).map((_, i) => source.pseudoValue(register, rows[i])))

@@ -3,12 +3,13 @@
 import { knobs, probe } from '../../../base/index.ts'
 import type { Operator } from '../../execute/execution.ts'
 import { AdaptiveLoop, type HashFallback } from '../../execute/join/adaptive-loop.ts'
-import { BatchLoop } from '../../execute/join/batch-loop.ts'
+import { BatchLoop, type BatchLoopOptions } from '../../execute/join/batch-loop.ts'
 import { HashJoin } from '../../execute/join/hash-join.ts'
-import { type JoinType, type KeyPart, type LoopType, NestedLoop } from '../../execute/join/join.ts'
+import type { JoinType, KeyPart, LoopType } from '../../execute/join/join.ts'
 import { MergeJoin } from '../../execute/join/merge-join.ts'
 import { Lookahead } from '../../execute/lookahead.ts'
-import { type Computation, Filter, Materialize, Project } from '../../execute/operators/basic.ts'
+import { type Computation, Filter, Project } from '../../execute/operators/basic.ts'
+import { Materialize } from '../../execute/operators/materialize.ts'
 import { Sort } from '../../execute/operators/sort.ts'
 import { drain } from '../../execute/prefetch.ts'
 import { addJoinFilter } from '../../execute/scan/runtime-filter.ts'
@@ -150,7 +151,7 @@ export function joinWays(
         unbatchedCost(conditions, rows) +
         left.rows * right.rows * rowCost * (0.3 + 0.25 * conditions.length) +
         rows * rowCost,
-      build: () => pairLoop(type, built(left), built(right), conditions, builder),
+      build: () => pairLoop(type, built(left), built(right), conditions, builder, left.rows * right.rows),
     })
   } else if (keys.length === 0) {
     out.push({
@@ -186,9 +187,18 @@ export function pairLoop(
   right: Operator,
   conditions: readonly Condition[],
   builder: PlanBuilder,
+  pairs = 0,
 ): Operator {
   const kept = new Materialize(right, (r) => builder.typeOfRegister(r))
-  return new NestedLoop(type, left, kept, conditions.length === 0 ? undefined : compileAll(conditions), new Set())
+  const condition = conditions.length === 0 ? undefined : compileAll(conditions)
+  return new BatchLoop(type, left, kept, new Set(), { ...loopOptions(builder, pairs), condition })
+}
+
+function loopOptions(
+  { clustered, readsLocally, batchRows, isOrderVisible }: PlanBuilder,
+  rows: number,
+): BatchLoopOptions {
+  return { isOrderVisible, isLong: knobs.batchExecution && (!clustered || readsLocally) && rows >= batchRows }
 }
 
 export interface Lookup {
@@ -207,9 +217,7 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
   const uses = new Set<number>()
   const right = builder.recording(uses, () => built(inner))
   const outer = builder.clustered ? new Lookahead(input, { kind: 'read', work: [(x) => drain(x, right)] }) : input
-  const isLocal = !builder.clustered || builder.readsLocally
-  const isLong = knobs.batchExecution && isLocal && left.rows * Math.max(1, inner.rows) >= builder.batchRows
-  const options = { isOrderVisible: builder.isOrderVisible, isLong }
+  const options = loopOptions(builder, left.rows * Math.max(1, inner.rows))
   const loop = maySwitch(lookup)
     ? new AdaptiveLoop(type, outer, right, uses, {
         ...options,

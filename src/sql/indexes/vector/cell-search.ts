@@ -35,6 +35,8 @@ const minWatched = 20
 const maxEntries = 32_768
 /** Limit: further entries for each one taken. */
 const maxEntriesPerTaken = 64
+/** Estimate: the largest inner products belong to the outliers of a cell, which its centroid predicts less well. */
+const productEffort = 2
 /** Estimate: the memory of an entry. */
 const entryBytes = 64
 
@@ -68,7 +70,7 @@ export class CellSearch {
     const indexed = query.length === typmod ? query : new Float32Array(typmod)
     this.#check = () => checkSame(query, indexed, type === halfvecOid ? 'halfvec' : 'vector')
     this.#distance = new StoredDistance(metricOf(info), indexed)
-    this.#effort = x.session.numberSetting(setting) / usual
+    this.#effort = (x.session.numberSetting(setting) / usual) * (metricOf(info) === 'product' ? productEffort : 1)
     this.#open = [{ key: rootCell(codec.storage), remoteness: 0 }]
   }
 

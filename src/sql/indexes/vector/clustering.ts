@@ -4,7 +4,6 @@
  *
  * Generators stop often, so that the caller can give others their turn.
  */
-import type { Random } from '../../../io/index.ts'
 import { type Cell, fullCell, nearest, type Vector } from './cells.ts'
 
 /** Children of a cell, at most, and how many entries each should have to begin with. */
@@ -21,7 +20,7 @@ export function* growTree(
   cell: Cell,
   sample: readonly Vector[],
   weight: number,
-  random: Random,
+  random: RepeatableRandom,
 ): Generator<void, Cell[], void> {
   const entries = sample.length * weight
   const count = Math.min(mostChildren, Math.ceil(entries / childEntries), Math.floor(sample.length / 4))
@@ -43,13 +42,17 @@ export function* growTree(
 }
 
 /** So many of them, drawn at random. */
-function pick(sample: readonly Vector[], count: number, random: Random): readonly Vector[] {
+function pick(sample: readonly Vector[], count: number, random: RepeatableRandom): readonly Vector[] {
   if (sample.length <= count) return sample
   return Array.from({ length: count }, () => sample[random.below(sample.length)])
 }
 
 /** One after the other; fewer where the vectors do not differ. */
-function* findCentroids(sample: readonly Vector[], count: number, random: Random): Generator<void, Vector, void> {
+function* findCentroids(
+  sample: readonly Vector[],
+  count: number,
+  random: RepeatableRandom,
+): Generator<void, Vector, void> {
   const dimensions = sample[0].length
   let centroids: Vector = sample[random.below(sample.length)].slice()
   const far = new Float64Array(sample.length).fill(Number.POSITIVE_INFINITY)
@@ -97,4 +100,16 @@ function squaredDistance(a: Vector, b: Vector): number {
   let sum = 0
   for (let i = 0; i < a.length; i++) sum += (a[i] - b[i]) ** 2
   return sum
+}
+
+/** A hash of a counter. The same rows then give the same tree, and with it the same results and recall. */
+export class RepeatableRandom {
+  #draws = 0
+
+  below(bound: number): number {
+    let hash = Math.imul(++this.#draws, 0x9e3779b1)
+    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+    hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+    return Math.floor((((hash ^ (hash >>> 16)) >>> 0) / 2 ** 32) * bound)
+  }
 }

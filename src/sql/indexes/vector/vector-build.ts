@@ -21,7 +21,7 @@ import {
   scaleOf,
   type Vector,
 } from './cells.ts'
-import { growTree } from './clustering.ts'
+import { growTree, RepeatableRandom } from './clustering.ts'
 import { indexedVector } from './vector-writer.ts'
 
 /** Vectors of a sample: so many, or as many as fit into so many floats. */
@@ -34,6 +34,7 @@ export class VectorSample {
   count = 0
   readonly #session: DdlContext
   readonly #index: CompiledIndex
+  readonly #random = new RepeatableRandom()
 
   constructor(session: DdlContext, index: CompiledIndex) {
     this.#session = session
@@ -44,7 +45,7 @@ export class VectorSample {
     const { vectors } = this
     const most = Math.min(sampled, Math.floor(sampledFloats / v.length))
     this.count++
-    const at = vectors.length < most ? vectors.length : this.#session.database.io.random.below(this.count)
+    const at = vectors.length < most ? vectors.length : this.#random.below(this.count)
     if (at >= most) return
     const scale = scaleOf(metricOf(this.#index.access.info), v)
     vectors[at] = v.map((value) => value * scale)
@@ -54,7 +55,7 @@ export class VectorSample {
   *grow(cell: Uint8Array): Generator<Step, readonly Cell[], void> {
     const { vectors, count } = this
     if (count <= fullCell) return []
-    const growing = growTree(new Cell(cell), vectors, count / vectors.length, this.#session.database.io.random)
+    const growing = growTree(new Cell(cell), vectors, count / vectors.length, this.#random)
     for (;;) {
       const { done, value } = growing.next()
       if (this.#session.sliceSpent) yield YIELD

@@ -66,7 +66,7 @@ export const formats = {
   rows: { title: 'row', current: 3, oldest: 1, media: ['disk', 'peer'] },
   /** The entries of spatial indexes, and of hash indexes that store hashes. Version 2 adds ranges by length and collation keys, and 3 digests in exclusion keys and posting lists. */
   indexEntries: { title: 'index entry', current: 3, oldest: 1, media: ['disk', 'peer'] },
-  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, 4 privileges on built-in functions, collations and extension members, 5 `emptiedStorage`, `replacedStorages`, text search objects and the definitions of PostgreSQL 18, 6 the marks of omitted arguments, DEFAULT and ON CONFLICT targets, and 7 `builtWith`, `copyOf` and the statistics of elements and expressions. */
+  /** Descriptors as JSON, with their bound queries and statistics. Version 3 adds publications, stream tables and system settings, 4 privileges on built-in functions, collations and extension members, 5 `emptiedStorage`, `replacedStorages`, text search objects and the definitions of PostgreSQL 18, 6 the marks of omitted arguments, DEFAULT and ON CONFLICT targets, and 7 `builtWith`, `copyOf`, `byLabels` and the statistics of elements and expressions. */
   catalog: { title: 'catalog', current: 7, oldest: 1, media: ['disk', 'peer'] },
   /** The CATALOG file of a cluster node. Its descriptors have the catalog format. */
   catalogCopy: { title: 'catalog copy', current: 1, oldest: 1, media: ['disk'] },

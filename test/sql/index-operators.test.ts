@@ -94,6 +94,13 @@ const pathTest: Make = (draw) =>
     `v ? array[${draw.times(0, 2, () => pathPattern(draw))}]::lquery[]`,
   ])
 
+const labelSearch = (draw: Draw, depth = 2): string =>
+  depth === 0 || draw.chance(0.4)
+    ? draw.of(['', '', '', '!']) + label(draw) + draw.of(['', '', '', '*', '@', '%'])
+    : `(${labelSearch(draw, depth - 1)} ${draw.of(['&', '|'])} ${labelSearch(draw, depth - 1)})`
+const labelTest: Make = (draw) =>
+  draw.chance(0.3) ? applied(draw, ['@'], 'ltxtquery', () => `'${labelSearch(draw)}'`) : pathTest(draw)
+
 const letters: Make = (draw) => draw.times(0, 4, () => draw.of(['ab', 'abc', 'ca', 'Bad', 'é', ' ', 'x1'])).join('')
 const text: Make = (draw) => `'${letters(draw)}'`
 const like: Make = (draw) => `'${draw.of(['', '', '', '%'])}${letters(draw)}${draw.of(['%', '%', '_%', ''])}'`
@@ -156,7 +163,12 @@ const searches: Record<string, Search> = {
     where: (draw) =>
       `v ${draw.of(['<', '<=', '>', '>='])} ${anyOf(draw, draw.of(['int', 'int8']), () => `${draw.below(50)}`)}`,
   },
-  ltree: { type: 'ltree', index: 'using gist (v)', value: path, where: pathTest },
+  ltree: {
+    type: 'ltree',
+    index: 'using gist (v)',
+    value: path,
+    where: (draw) => (draw.chance(0.1) ? `v = ${path(draw)}` : labelTest(draw)),
+  },
   'ltree after a column': {
     type: 'ltree',
     index: '(kind, v)',
@@ -199,6 +211,12 @@ const searches: Record<string, Search> = {
     index: 'using gist (v)',
     value: range,
     where: (draw) => applied(draw, ['&&', '@>', '<@'], 'int4range', range),
+  },
+  'ltree arrays': {
+    type: 'ltree[]',
+    index: 'using gist (v)',
+    value: (draw) => `array[${draw.times(0, 2, () => path(draw))}]::ltree[]`,
+    where: labelTest,
   },
   boxes: { type: 'box', index: 'using gist (v)', value: box, where: (draw) => `v && ${anyOf(draw, 'box', box)}` },
 }
@@ -244,7 +262,7 @@ const fixture = `create table post (id int primary key, words tsvector, data jso
     text2ltree('g' || i % 500 || '.n' || i), 'n' || 1000000 + i, case when i < 4 then i end from generate_series(1, ${rows}) i;
   create index on post using gin (words); create index on post using gin (data); create index on post using gin (paths jsonb_path_ops);
   create index on post using gin (code gin_trgm_ops); create index on post (sku); create index on post using gist (span);
-  create index on post using gist (network inet_ops); create index on post using gist (path);
+  create index on post using gist (network inet_ops); create index on post using gist (path); create index on post using gist ((array[path]));
   create table voucher (id int primary key); insert into voucher select generate_series(1, 9);
   create index on post (voucher) where voucher is not null; alter table post add foreign key (voucher) references voucher on delete set null;
   create table log (n int, kind int default 0); insert into log select generate_series(1, ${rows}); create index on log (n); create index on log (kind, n); analyze`
@@ -273,6 +291,11 @@ const selective = [
   "path <@ 'g7.n7'",
   "path @> 'g7.n7.below'",
   "path ~ 'g7.n7|n8.*'",
+  "path ~ '*.n7.*'",
+  "path @ 'n7 & g*'",
+  "path = 'g7.n7'",
+  "array[path] @ 'n7 | none'",
+  "array[path] <@ 'g7.n7'::ltree",
   "name >= 'n1000007' order by name limit 1",
   'ctid = (select ctid from post where id = 7)',
   'ctid in (select ctid from post where id = 7)',

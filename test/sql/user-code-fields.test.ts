@@ -41,6 +41,7 @@ const runsAs: Readonly<Record<string, 'owner' | 'caller' | 'none'>> = {
   'FunctionDescriptor.default': 'caller',
   'FunctionDescriptor.final': 'caller',
   'FunctionDescriptor.step': 'caller',
+  'IndexColumn.byLabels': 'none',
   'IndexColumn.byLength': 'none',
   'IndexColumn.expr': 'owner',
   'IndexColumn.locale': 'none',

@@ -211,6 +211,7 @@ export interface IndexColumn {
   readonly collation: number
   /** Entry layouts: see index-layout.ts. */
   readonly byLength?: true
+  readonly byLabels?: true
   readonly pivots?: string
   /** With `pivots`: the locale of a collation that is not built in. */
   readonly locale?: string

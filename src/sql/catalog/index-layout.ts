@@ -1,6 +1,6 @@
 /**
- * Entry layouts that single index columns select: ranges by length class (indexes/range), and texts in ICU order
- * (collation-keys.ts). Indexes that earlier releases built have neither, and keep their entries in key order.
+ * Entry layouts that single index columns select: ranges by length class (indexes/range), ltree paths by their labels
+ * (indexes/inverted), and texts in ICU order (collation-keys.ts). Indexes that earlier releases built have none, and keep their entries in key order.
  */
 
 import { operatorClassNamed } from '../functions/registry.ts'
@@ -9,6 +9,7 @@ import type { Catalog } from './catalog.ts'
 import { pivotsFor } from './collation/collation-keys.ts'
 import { effectiveCollation, isIcu, isNondeterministic, localeOf } from './collations.ts'
 import type { IndexColumn, IndexInfo } from './descriptors.ts'
+import { extensionOf } from './extensions.ts'
 
 const btreeOid = 403
 /** int4range, numrange, tsrange, tstzrange, daterange and int8range. */
@@ -34,12 +35,23 @@ export function isCollated(column: IndexColumn): boolean {
 
 /**
  * Returns the columns of a new index with the layouts that suit them.
- * @param isAvailable false during a rolling upgrade, and for tables whose method keeps its own indexes
+ * @param isAvailable false for tables whose method keeps its own indexes
+ * @param mayUseLabels false during a rolling upgrade
  */
-export function withLayouts(catalog: Catalog, info: IndexInfo, isAvailable: boolean): IndexColumn[] {
+export function withLayouts(
+  catalog: Catalog,
+  info: IndexInfo,
+  isAvailable: boolean,
+  mayUseLabels: boolean,
+): IndexColumn[] {
   const { method, unique, primary, deferrable, exclusion } = info
-  const columns = info.columns.map(({ byLength: _, pivots: __, locale: ___, ...column }): IndexColumn => column)
+  const columns = info.columns.map(
+    ({ byLength: _, byLabels: __, pivots: ___, locale: ____, ...column }): IndexColumn => column,
+  )
   if (!isAvailable || primary || deferrable || exclusion !== undefined) return columns
+  const isAlone = columns.length === 1 && info.include.length === 0
+  if (mayUseLabels && method === 'gist' && isAlone && extensionOf(columns[0].type) === 'ltree')
+    return [{ ...columns[0], byLabels: true }]
   const range = method === 'gist' || method === 'spgist' ? columns.findIndex(({ type }) => builtinRanges.has(type)) : -1
   return columns.map((column, i) => {
     if (i === range) return { ...column, byLength: true }

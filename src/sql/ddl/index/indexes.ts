@@ -1,6 +1,6 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 
-import { DbError, type Step, YIELD } from '../../../base/index.ts'
+import { DbError, type Step, since, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
@@ -707,7 +707,8 @@ export function laidOut(session: DdlContext, table: RelationDescriptor, info: In
       },
     )
   const isAvailable = replication === 'consensus'
-  return { ...info, columns: withLayouts(session.catalog, info, isAvailable) }
+  const mayUseLabels = session.database.store.versionGate.allows(since.newDefinitions)
+  return { ...info, columns: withLayouts(session.catalog, info, isAvailable, mayUseLabels) }
 }
 
 /** Returns 2 if that version selects another index method than the first release's. */

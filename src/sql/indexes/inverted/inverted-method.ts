@@ -1,10 +1,11 @@
-/** The inverted index method: GIN, and GiST over tsvector, hstore and trigrams. tokens.ts has the layout. */
+/** The inverted index method: GIN, and GiST over tsvector, hstore, trigrams and ltree. tokens.ts has the layout. */
 
 import type { IndexMethod } from '../../methods/index-method.ts'
 import { typeOf } from '../../plan/expressions/compile.ts'
 import { hstoreOid, textOid } from '../../types/oids.ts'
 import { invertedPaths } from './inverted-path.ts'
 import { InvertedWriter, ListedWriter } from './inverted-writer.ts'
+import { labelTokens } from './label-path.ts'
 import { entryTokens, isInvertedInGist, isScalarInGin, tokensOf } from './tokens.ts'
 
 export const invertedMethod: IndexMethod = {
@@ -28,6 +29,7 @@ export const invertedMethod: IndexMethod = {
   paths: invertedPaths,
   writer(index, scope) {
     const tokens = index.access.info.columns.map((column) => {
+      if (column.byLabels) return labelTokens
       const type = typeOf(scope, column.type)
       return tokensOf(type, column.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
     })

@@ -2,7 +2,7 @@
  * Searches in inverted indexes (GIN): @>, ?, ?| and ?& of jsonb and hstore, @? and @@ of jsonb, @>, && and = of arrays, and @@ of
  * texts. Whole words and array elements are found exactly. Other searches are lossy, and their rows are rechecked.
  *
- * Not here: searches by trigrams (trigram-path.ts).
+ * Not here: searches by trigrams (trigram-path.ts) and by labels (label-path.ts).
  */
 
 import type { IndexColumn } from '../../catalog/descriptors.ts'
@@ -17,6 +17,7 @@ import type { PlanScope } from '../../plan/scope.ts'
 import type { TsQuery } from '../../types/string/tsquery.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { jsonPathSearch } from './jsonpath-search.ts'
+import { labelPaths } from './label-path.ts'
 import { orWholeScan, tokenPath } from './token-path.ts'
 import { allOf, anyOf, isEveryRow, lossy, noRows, type TokenSearch, textSearch, withToken } from './token-query.ts'
 import { hasTrigrams, isScalarInGin, jsonbPathOps, keyToken, rarest, tokensOf } from './tokens.ts'
@@ -50,6 +51,7 @@ const searches: Readonly<Record<number, readonly (Search | undefined)[]>> = {
 }
 
 export function invertedPaths(index: IndexAccess, request: IndexRequest): Path[] {
+  if (index.info.columns[0].byLabels) return labelPaths(index, request).filter((path) => path !== undefined)
   return index.info.columns
     .flatMap((key, column) =>
       hasTrigrams(key)

@@ -30,9 +30,9 @@ const gistHstoreOps = 15925
 /** Of GiST and GIN. */
 const trigramOps = new Set([gistTrigramOps, 15752])
 
-/** GiST indexes over tsvector, hstore and trigrams are stored as GIN indexes, which find the same rows. */
-export function isInvertedInGist({ type, opclass }: IndexColumn): boolean {
-  return type === tsvectorOid || opclass === gistTrigramOps || opclass === gistHstoreOps
+/** GiST indexes over tsvector, hstore, trigrams and ltree are stored as GIN indexes, which find the same rows. */
+export function isInvertedInGist({ type, opclass, byLabels }: IndexColumn): boolean {
+  return byLabels || type === tsvectorOid || opclass === gistTrigramOps || opclass === gistHstoreOps
 }
 
 /** Whether the type needs btree_gin, which indexes each value as one token. */

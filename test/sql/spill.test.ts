@@ -7,6 +7,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { setKnobs } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 
 const rows = 10_000
@@ -65,6 +66,8 @@ let directory = ''
 let db: Client
 
 before(async () => {
+  // Batches then grow as on the fastest machine.
+  setKnobs({ contendedSliceMicros: 1e9 })
   directory = await mkdtemp(join(tmpdir(), 'lattice-spill-'))
   db = await open(directory)
   await db.query(
@@ -75,6 +78,7 @@ before(async () => {
     analyze t, longer`)
 })
 after(async () => {
+  setKnobs()
   await db.close()
   await rm(directory, { recursive: true })
 })

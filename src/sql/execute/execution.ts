@@ -21,6 +21,9 @@ import type { Batch } from './vector/batch.ts'
 
 export type Eval = (x: Execution) => Value
 
+/** Estimate: a batch of ordinary rows then takes a fraction of work_mem. */
+const workMemoryPerBatchRow = 1024
+
 /** Thrown by expressions whose sub-plan must wait; the driver catches it and calls the plan again. */
 export const suspended = Symbol('suspended')
 
@@ -168,6 +171,11 @@ export class Execution extends Account {
     this.deadline = Math.max(this.deadline, 2 * now - this.sliceStarted)
   }
 
+  /** Operators check their memory after each batch, so a small work_mem gets short batches. */
+  get #hasMemoryToGrow(): boolean {
+    return 2 * this.pace * workMemoryPerBatchRow <= this.session.cachedSettings.workMemory
+  }
+
   /** Whether the slice is over. Throws query_canceled. Adjusts `pace` so that the shortest slice has several checks. */
   get spent(): boolean {
     if (this.session.cancelled !== undefined) throw this.session.cancelled
@@ -176,7 +184,8 @@ export class Execution extends Account {
     this.#checkedMicros = now
     if (interval > knobs.contendedSliceMicros)
       this.pace = Math.max(1, this.pace >> (interval > knobs.idleSliceMicros ? 2 : 1))
-    else if (4 * interval < knobs.contendedSliceMicros && this.pace < this.#fullPace) this.pace *= 2
+    else if (4 * interval < knobs.contendedSliceMicros && this.pace < this.#fullPace && this.#hasMemoryToGrow)
+      this.pace *= 2
     return now > this.deadline || this.session.work > this.workLimit
   }
 

@@ -35,8 +35,8 @@ export class RunState {
   /** The transaction's requests to other nodes, and their bytes in both directions. */
   requests = 0
   bytes = 0
-  /** Those of them that read outside the transaction's store, as from a leaderless table. */
-  outsideRequests = 0
+  /** The count of requests when a read barrier was passed. Those needed no dry runs. */
+  barrierRequests = 0
 }
 
 /** The first `limit` entries of a span. */

@@ -150,8 +150,8 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   prefetcher<Task extends SlicedTask>(options: PrefetchOptions<Task>): Prefetcher<Task> | undefined {
-    const { outsideRequests, mode } = this.run
-    const hasReadOutside = options.external === true && outsideRequests > 0 && mode === 'normal'
+    const { requests, barrierRequests, mode } = this.run
+    const hasReadOutside = options.external === true && requests > barrierRequests && mode === 'normal'
     const access = hasReadOutside ? undefined : options.locking ? 'lock' : 'read'
     return this.isRemote(access) ? new Prefetcher(this, options) : undefined
   }

@@ -133,7 +133,6 @@ export class QuorumScan extends PagedScan<QuorumScanOptions> {
       requireRealRun(x)
       requireOrderingThread()
       x.tx.run.requests++
-      x.tx.run.outsideRequests++
       this.#pages = pages
       this.#pending = pages.next().then(
         (page) => {

@@ -107,7 +107,6 @@ export class QuorumWriter extends SeedingWriter {
     if (rows === undefined) {
       requireRealRun(x)
       x.tx.run.requests++
-      x.tx.run.outsideRequests++
       rows = (yield* awaited(x, reader.byKeys([key]).next())).value!.rows
     }
     this.#found = rows[0] && this.#codec.values(rows[0].record)

@@ -114,7 +114,8 @@ export class Lookahead extends OneInput {
     if (this.#stopped) return this.#passThrough(x)
     const { work, kind } = this.#options
     // Even the leader of all partitions makes requests when it reads a leaderless table.
-    if (x.tx.run.outsideRequests > 0 && this.#prefetch.external) this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
+    if (x.tx.run.requests > x.tx.run.barrierRequests && this.#prefetch.external)
+      this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
     const prefetcher = this.#prefetcher
     if (prefetcher === undefined) return this.input.next(x)
     if (this.#at === this.#count) {

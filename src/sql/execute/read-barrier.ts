@@ -32,6 +32,7 @@ export class ReadBarrier extends OneInput {
       x.blocker = x.tx.blocker
       return false
     }
+    x.tx.run.barrierRequests = x.tx.run.requests
     noteSharedSpans(x, this.#spans)
     this.#opened = true
     this.input.open(x)

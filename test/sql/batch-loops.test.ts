@@ -114,6 +114,7 @@ test('LIMIT ends a join with an endless recursion', async () => {
   for (const recursion of [counter, joined])
     for (const from of [
       'few join t on id = n',
+      'few left join t on id = n',
       'item, t where size > n',
       `pick, lateral (${counter} select from t where n < 4) x`,
     ])

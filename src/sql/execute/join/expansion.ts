@@ -1,4 +1,4 @@
-/** Runs a nested loop's right side for each row of a left batch. The left columns stay vectors. */
+/** Collects the results of a nested loop for each row of a left batch, so that the left columns stay vectors. */
 import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
@@ -8,7 +8,6 @@ import { type Batch, Selection } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
 import { batchRows } from '../vector/rows.ts'
 import { valueVector } from '../vector/vector.ts'
-import { workOf } from '../work.ts'
 import type { Matcher } from './batch-loop.ts'
 import type { NestedLoop } from './join.ts'
 
@@ -19,11 +18,10 @@ export class Expansion implements Matcher {
   readonly #uses: readonly number[]
   readonly #outputs: readonly number[]
   readonly #arena = new Arena()
-  /** The slice, its current row, and the matches that this one has had so far. -1: the right side is not open. */
+  /** The slice, and its current row. */
   #left: Batch | undefined = undefined
   #loader: RowLoader | undefined = undefined
   #at = 0
-  #matches = -1
   /** The outputs as an open right side left them, while the consumer uses the registers. */
   #saved: Value[] | undefined = undefined
   /** The batch that is being collected: each row's position in the slice, and the outputs. */
@@ -43,11 +41,11 @@ export class Expansion implements Matcher {
   }
 
   reset(x: Execution): void {
-    if (this.#matches >= 0) this.#loop.right.close(x)
+    if (this.#loop.isInRow) this.#loop.right.close(x)
+    this.#loop.isInRow = false
     this.#arena.release()
     this.batch = this.#left = this.#loader = this.#rows = this.#saved = undefined
     this.#columns = []
-    this.#matches = -1
   }
 
   start(_x: Execution, left: Batch): number {
@@ -78,7 +76,7 @@ export class Expansion implements Matcher {
     const [rows, count] = [this.#rows, this.#count]
     this.#rows = undefined
     if (count === 0) return END
-    if (this.#matches >= 0) this.#saved = outputs.map((register) => x.r[register])
+    if (this.#loop.isInRow) this.#saved = outputs.map((register) => x.r[register])
     const vectors = this.#columns.map((values) => valueVector(values, count))
     this.batch = new Selection(this.#left!, rows, count, arena).with(outputs, vectors)
     return ROW
@@ -86,42 +84,32 @@ export class Expansion implements Matcher {
 
   /** Returns ROW when the batch is full, or the slice has ended. */
   #collect(x: Execution): Step {
-    const { type, right, rowGoal, rows: returned } = this.#loop
-    const { r, session } = x
+    const loop = this.#loop
+    const { r } = x
     const outputs = this.#outputs
     const rows = this.#rows!
     const columns = this.#columns
-    const most = batchRows(x, rowGoal, returned)
+    const most = batchRows(x, loop.rowGoal, loop.rows)
     const end = this.#left!.count
-    const [keepsMatches, keepsUnmatched] = [type !== 'anti', type === 'left' || type === 'anti']
-    const wantsAll = type === 'inner' || type === 'left'
     if (this.#saved !== undefined) {
       this.#loader!.load(x, this.#at)
       for (let k = 0; k < outputs.length; k++) r[outputs[k]] = this.#saved[k]
       this.#saved = undefined
     }
     while (this.#at < end && this.#count < most && this.#bytes < knobs.maxBatchValueBytes) {
-      if (this.#matches < 0) {
+      if (!loop.isInRow) {
         if (x.tick()) return YIELD
-        right.open(this.#loader!.load(x, this.#at))
-        this.#matches = 0
+        this.#loader!.load(x, this.#at)
       }
-      const step = right.next(x)
-      if (step !== ROW && step !== END) return step
-      session.work += workOf.row
-      if (step === ROW ? keepsMatches : keepsUnmatched && this.#matches === 0) {
+      const step = loop.nextOfRow(x)
+      if (step === ROW) {
         for (let k = 0; k < outputs.length; k++) {
-          const value = step === ROW ? (r[outputs[k]] ?? null) : null
-          columns[k][this.#count] = value
+          const value = (columns[k][this.#count] = r[outputs[k]] ?? null)
           if (typeof value !== 'number') this.#bytes += valueBytes(value)
         }
         rows[this.#count++] = this.#at
-        this.#matches++
-      }
-      if (step === ROW && wantsAll) continue
-      right.close(x)
-      this.#matches = -1
-      this.#at++
+      } else if (step !== END) return step
+      if (!loop.isInRow) this.#at++
     }
     return ROW
   }

@@ -175,8 +175,10 @@ function pairKey(a: unknown, b: unknown): unknown {
 export class NestedLoop extends Join {
   readonly condition: Condition | undefined
   readonly rightUses: ReadonlySet<number>
-  #inRight = false
+  /** Whether a left row has begun, and may have further results. */
+  isInRow = false
   #matched = false
+  /** The right row in the registers has yet to be tested. */
   #held = false
   readonly #keepsRight: boolean
   /** The right side's work since `open`. */
@@ -209,13 +211,12 @@ export class NestedLoop extends Join {
     this.requireSides(all, this.rightUses, none)
   }
   open(x: Execution): void {
-    this.#inRight = false
-    this.#held = false
     this.restart(x)
     this.left.open(x)
   }
   /** Resets the counts, and tells the right side how many rows are wanted of it. */
   protected restart(x: Execution): void {
+    this.isInRow = false
     this.rightWork = 0
     this.resetCounts()
     if (this.type === 'semi' || this.type === 'anti') this.right.expect(1)
@@ -225,10 +226,8 @@ export class NestedLoop extends Join {
     return this.leftRows >= this.leftLimit || this.rightWork > this.workLimit
   }
   next(x: Execution): Step {
-    const { type, condition } = this
-    const { session } = x
-    for (;;) {
-      if (!this.#inRight) {
+    for (const { session } = x; ; ) {
+      if (!this.isInRow) {
         const taken = this.isBeyondLimit ? this.beyondLimit(x) : undefined
         if (taken !== undefined) return taken
         const step = this.left.next(x)
@@ -236,41 +235,44 @@ export class NestedLoop extends Join {
         if (step !== ROW) return step
         this.leftRows++
         session.work += workOf.lookup
-        this.right.open(x)
-        this.#inRight = true
-        this.#matched = false
       }
+      const before = session.work
+      const step = this.nextOfRow(x)
+      this.rightWork += session.work - before
+      if (step === ROW) this.rows++
+      if (step !== END) return step
+    }
+  }
+  /** Returns the next result of the left row in the registers. A call after `isInRow` has turned false begins another row. */
+  nextOfRow(x: Execution): Step {
+    const { type, condition, right } = this
+    if (!this.isInRow) {
+      right.open(x)
+      this.isInRow = true
+      this.#matched = this.#held = false
+    }
+    for (;;) {
       if (!this.#held) {
-        const before = (session.work += workOf.row)
-        const step = this.right.next(x)
-        this.rightWork += session.work - before
+        x.session.work += workOf.row
+        const step = right.next(x)
         if (step === END) {
-          this.#endRight(x)
+          this.#endRow(x)
           if (this.#keepsRight) this.rightTotal ??= this.rightRows
-          if (this.#matched || (type !== 'left' && type !== 'anti')) continue
+          if (this.#matched || (type !== 'left' && type !== 'anti')) return END
           this.nullRight(x)
-          this.rows++
           return ROW
         }
         if (step !== ROW) return step
         if (this.#keepsRight && this.leftRows === 1) this.rightRows++
-        if (x.tick()) {
-          this.#held = true
-          return YIELD
-        }
-      }
-      if (condition !== undefined) {
         this.#held = true
-        const pass = condition.eval(x)
-        this.#held = false
-        if (pass !== true) continue
+        if (x.tick()) return YIELD
       }
+      const passes = condition === undefined || condition.eval(x) === true
       this.#held = false
+      if (!passes) continue
       this.#matched = true
-      if (type !== 'anti') this.rows++
-      if (type === 'inner' || type === 'left') return ROW
-      this.#endRight(x)
-      if (type === 'semi') return ROW
+      if (type === 'semi' || type === 'anti') this.#endRow(x)
+      return type === 'anti' ? END : ROW
     }
   }
   /** The left input as EXPLAIN shows it. */
@@ -280,14 +282,14 @@ export class NestedLoop extends Join {
   protected beyondLimit(_x: Execution): Step | undefined {
     return undefined
   }
-  #endRight(x: Execution): void {
-    this.#inRight = false
+  #endRow(x: Execution): void {
+    this.isInRow = false
     if (!this.#keepsRight) this.right.close(x)
   }
   close(x: Execution): void {
     this.left.close(x)
     this.right.close(x)
-    this.#inRight = false
+    this.isInRow = false
   }
   describe(): NodeDescription {
     return {

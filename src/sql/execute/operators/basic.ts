@@ -254,8 +254,9 @@ export class Project extends OneInput {
 export class Limit extends OneInput {
   readonly count: Eval | undefined
   readonly offset: Eval | undefined
-  readonly #bounds: Bounds
-  #left = 0
+  /** Returns how many rows are skipped, and how many given. */
+  readonly #bounds: (x: Execution) => number[]
+  protected remaining = 0
   #skip = 0
   #started = false
 
@@ -263,7 +264,10 @@ export class Limit extends OneInput {
     super(input)
     this.count = count
     this.offset = offset
-    this.#bounds = boundsOf(offset, count)
+    this.#bounds = allOf([
+      (x) => limitOf(offset, x, 'OFFSET') ?? 0,
+      (x) => limitOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY,
+    ])
   }
   protected override pipelinedInputs(): readonly Operator[] {
     return []
@@ -277,8 +281,8 @@ export class Limit extends OneInput {
     super.close(x)
   }
   #start(x: Execution): void {
-    ;[this.#skip, this.#left] = this.#bounds(x)
-    this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
+    ;[this.#skip, this.remaining] = this.#bounds(x)
+    this.input.expect(this.#skip + Math.min(this.remaining, this.rowGoal))
     this.#started = true
   }
   override get hasBatches(): boolean {
@@ -286,14 +290,14 @@ export class Limit extends OneInput {
   }
   override nextBatch(x: Execution): Step {
     if (!this.#started) this.#start(x)
-    while (this.#left > 0) {
+    while (this.remaining > 0) {
       const step = this.input.nextBatch(x)
       if (step !== ROW) return step
       const batch = this.input.batch!
       const from = Math.min(this.#skip, batch.count)
-      const count = Math.min(this.#left, batch.count - from)
+      const count = Math.min(this.remaining, batch.count - from)
       this.#skip -= from
-      this.#left -= count
+      this.remaining -= count
       if (this.#skip > 0) this.#skip -= this.input.skip(this.#skip)
       if (count === 0) continue
       this.batch = batch.slice(from, from + count)
@@ -303,7 +307,7 @@ export class Limit extends OneInput {
   }
   next(x: Execution): Step {
     if (!this.#started) this.#start(x)
-    if (this.#left <= 0) return END
+    if (this.remaining <= 0) return END
     while (this.#skip > 0) {
       const step = this.input.next(x)
       if (step !== ROW) return step
@@ -311,22 +315,12 @@ export class Limit extends OneInput {
       this.#skip -= this.input.skip(this.#skip)
     }
     const step = this.input.next(x)
-    if (step === ROW) this.#left--
+    if (step === ROW) this.remaining--
     return step
   }
   describe(): NodeDescription {
     return { name: 'Limit' }
   }
-}
-
-/** How many rows are skipped, and how many given. */
-type Bounds = (x: Execution) => number[]
-
-function boundsOf(offset: Eval | undefined, count: Eval | undefined): Bounds {
-  return allOf([
-    (x) => limitOf(offset, x, 'OFFSET') ?? 0,
-    (x) => limitOf(count, x, 'LIMIT') ?? Number.POSITIVE_INFINITY,
-  ])
 }
 
 /** The value of a LIMIT or OFFSET expression; undefined for NULL. */
@@ -343,28 +337,20 @@ export function limitOf(expr: Eval | undefined, x: Execution, what: 'LIMIT' | 'O
 }
 
 /** LIMIT … WITH TIES: goes on while rows equal the last one in the sort order. */
-export class LimitWithTies extends OneInput {
-  readonly count: Eval
-  readonly offset: Eval | undefined
+export class LimitWithTies extends Limit {
   readonly keys: readonly number[]
   readonly same: (a: readonly Value[], b: readonly Value[]) => boolean
-  readonly #bounds: Bounds
-  #left = 0
-  #skip = 0
-  #started = false
-  #last: Value[] = []
+  /** The key of the last row within the limit. */
+  #last: Value[] | undefined
 
   constructor(
     input: Operator,
     count: Eval,
     offset: Eval | undefined,
     keys: readonly number[],
-    same: (a: readonly Value[], b: readonly Value[]) => boolean,
+    same: LimitWithTies['same'],
   ) {
-    super(input)
-    this.count = count
-    this.offset = offset
-    this.#bounds = boundsOf(offset, count)
+    super(input, count, offset)
     this.keys = keys
     this.same = same
   }
@@ -372,34 +358,18 @@ export class LimitWithTies extends OneInput {
     this.input.require(union(needed, new Set(this.keys)))
   }
   override open(x: Execution): void {
-    this.#started = false
+    this.#last = undefined
     super.open(x)
   }
-  next(x: Execution): Step {
-    if (!this.#started) {
-      ;[this.#skip, this.#left] = this.#bounds(x)
-      this.input.expect(this.#skip + Math.min(this.#left, this.rowGoal))
-      this.#started = true
-      if (this.#left <= 0) return END
-    }
-    for (;;) {
-      const step = this.input.next(x)
-      if (step !== ROW) return step
-      if (this.#skip > 0) {
-        this.#skip--
-        continue
-      }
-      const key = this.keys.map((k) => x.r[k])
-      if (this.#left > 0) {
-        this.#left--
-        this.#last = key
-        return ROW
-      }
-      return this.same(key, this.#last) ? ROW : END
-    }
+  override get hasBatches(): boolean {
+    return false
   }
-  describe(): NodeDescription {
-    return { name: 'Limit' }
+  override next(x: Execution): Step {
+    const isBeyond = this.#last !== undefined
+    const step = isBeyond ? this.input.next(x) : super.next(x)
+    if (step !== ROW || this.remaining > 0) return step
+    const key = this.keys.map((k) => x.r[k])
+    return this.same(key, (this.#last ??= key)) ? ROW : END
   }
 }
 

@@ -10,7 +10,7 @@
 import { Gather } from '../../execute/distributed/gather.ts'
 import type { Estimate, Estimator, Operator } from '../../execute/execution.ts'
 import { Modify } from '../../execute/modify/modify.ts'
-import { Append, Filter, Limit, LimitWithTies, NoRows } from '../../execute/operators/basic.ts'
+import { Append, Filter, Limit, NoRows } from '../../execute/operators/basic.ts'
 import { HashDistinct, Unique } from '../../execute/operators/distinct.ts'
 import { MergeAppend } from '../../execute/operators/merge-append.ts'
 import { Ranking } from '../../execute/operators/ranking.ts'
@@ -26,7 +26,7 @@ import { selectivity } from './estimate.ts'
 export function estimateOf(operator: Operator, inputs: readonly Estimate[]): Estimate {
   const { estimate } = operator
   const own = typeof estimate === 'object' ? estimate : (estimate ?? estimatorOf(operator))(...inputs)
-  if (operator instanceof Limit || operator instanceof LimitWithTies || operator instanceof Gather) return own
+  if (operator instanceof Limit || operator instanceof Gather) return own
   // Sub-queries are planned after the joins that they take part in, and may cost more than was thought.
   const cost = inputs.reduce((most, input) => Math.max(most, input.cost), own.cost)
   return { rows: own.rows, startup: Math.min(own.startup, cost), cost }

@@ -72,7 +72,7 @@ const fewHashedRows = 1000
 const endlessCost = 1e8
 
 /** Whether one of the relations is a recursion that only the query's LIMIT may end. */
-function mayBeEndless(rels: ReadonlySet<Rel>): boolean {
+export function mayBeEndless(rels: ReadonlySet<Rel>): boolean {
   for (const { scope, entry } of rels) {
     const table = scope.entry(entry)
     const { limit, orderBy, hasAggregates } = scope.query
@@ -95,8 +95,9 @@ export function joinWays(
 ): Path[] {
   const out: Path[] = []
   const builder = builderOf(leftRels)
-  // The right side is read to its end, so an inner join takes such a recursion as its left one where that costs little.
-  const isAvoidable = type === 'inner' && (keys.length === 0 || left.rows <= fewHashedRows)
+  // The right side is read to its end, so an inner or left join takes such a recursion as its left one where that costs little.
+  const isAvoidable =
+    keys.length === 0 ? type === 'inner' : (type === 'inner' || type === 'left') && left.rows <= fewHashedRows
   const endless = isAvoidable && mayBeEndless(rightRels) && !mayBeEndless(leftRels) ? endlessCost : 0
   if (keys.length > 0) {
     const probesBatches = left.batched && (type === 'inner' || rest.length === 0)

@@ -10,7 +10,7 @@ import { getOrInsert, knobs } from '../../../base/index.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
 import { built, cheapest, type Path, rowCost } from '../paths/access-path.ts'
 import { type Problem, remembered } from './from-problem.ts'
-import { hashKeys, isRescan, joinWays, lookupJoin, loopCost, withFilter } from './join-methods.ts'
+import { hashKeys, isRescan, joinWays, lookupJoin, loopCost, mayBeEndless, withFilter } from './join-methods.ts'
 import { type Item, isOneTable, joinAll, joinInOrder } from './join-order.ts'
 import { type Condition, type Rel, subset } from './rel.ts'
 
@@ -69,7 +69,8 @@ export function addLeftJoin(problem: Problem, left: Side, right: Side, on: reado
     if (once === undefined || (streams && !isRescan(inner, once))) return paths[0]
     paths.unshift(...joinWays('left', input, once, needs, rels, joining, rows, keys))
     // The smaller side is the one to hash.
-    if (!streams && keys.keys.length > 0 && once.rows > Math.max(knobs.largeFromItemRows, 4 * input.rows))
+    const isLarger = once.rows > Math.max(knobs.largeFromItemRows, 4 * input.rows) || mayBeEndless(rels)
+    if (!streams && keys.keys.length > 0 && isLarger)
       paths.push(...joinWays('right', once, input, rels, needs, joining, rows))
     return cheapest(paths)
   }

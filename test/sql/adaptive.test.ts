@@ -45,7 +45,7 @@ const misjudged =
 
 test('a nested loop far beyond its estimate switches to a hash join', async () => {
   // The volatile call rules out a restart with another plan.
-  const [loop] = (await planOf(misjudged.replace('*', 'random()'))).Plans
+  const [loop] = (await planOf(`${misjudged} and random() < 2`)).Plans
   const lookups = Number(/^after (\d+) rows$/.exec(loop['Switched to Hash Join'])![1])
   assert.ok(lookups <= 256)
   assert.equal(loop['Actual Rows'], 10_000)
@@ -158,7 +158,10 @@ for (const nodes of [1, 3])
       // ANALYZE sees distinct keys in `a` and `b`, which then become equal. The planner cannot see that `c` matches only one row of `b`.
       await client.script(`${table('a', 3000, 'i')} ${table('b', 3000, 'i')} ${table('c', 30_000, '3000 + i % 3000')}
         ${table('wide', 150_000, 'i')} update a set k = 1; update b set k = 1;
-        create sequence calls; set lattice.slow_query_threshold = -1`)
+        ${table('filled', 3000, 'i')} create table target (id int primary key, n int);
+        create function same(n int) returns int language plpgsql stable as $$ begin return n; end $$;
+        create function counted() returns setof bigint language sql as $$ select count(*) from ${exploding} $$;
+        create sequence calls; create sequence ids; set lattice.slow_query_threshold = -1`)
     })
     after(() => cluster[Symbol.asyncDispose]())
 
@@ -186,6 +189,47 @@ for (const nodes of [1, 3])
           assert.ok(work < 1000, `${work}`)
         }
       })
+
+    /** Returns each row of `a` once. */
+    const late = `${exploding} and c.n + a.k + b.k < 3003`
+    for (const [name, sql, expected] of [
+      ['rows that trickle', `select a.id from ${late}`, 3000],
+      ['a volatile call', `select count(random()) from ${exploding}`, 1],
+      ['a stable routine', `select sum(same(c.id)) from ${exploding} where same(c.n) > 0`, 1],
+      ['a SQL function', 'select * from counted()', 1],
+      ['row locks', `select a.id from ${late} order by a.id for update of a`, 3000],
+      ['INSERT', `insert into target select a.id, nextval('ids') from ${late} returning id`, 3000],
+      ['UPDATE', `update filled set n = filled.n + 1 from ${late} where filled.id = a.id returning filled.id`, 3000],
+      ['DELETE', `delete from filled using ${late} where filled.id = a.id returning filled.id`, 3000],
+      [
+        'MERGE',
+        `merge into filled using (select a.id from ${late}) s on s.id = filled.id when matched then update set n = 0 returning s.id`,
+        3000,
+      ],
+      ['a subquery in SET', `update filled set n = (select count(*) from ${exploding}) where id = 1 returning n`, 1],
+      ['a write in WITH', `with w as (insert into target select a.id, 0 from ${late} returning id) table w`, 3000],
+    ] as const)
+      test(`so it does with ${name}`, async (t) => {
+        await client.query('begin')
+        try {
+          const [rows, work] = await run(t, sql)
+          assert.deepEqual([rows.length, new Set(rows).size], [expected, expected])
+          assert.ok(work < 1500, `${work}`)
+        } finally {
+          await client.query('rollback')
+        }
+      })
+
+    test('a restart repeats no effect', async (t) => {
+      await client.script(`begin; create sequence fired; create sequence drawn;
+        create function fire() returns trigger language plpgsql as $$ begin perform nextval('fired'); return null; end $$;
+        create trigger fire before insert on target execute function fire()`)
+      const [lines] = await run(t, `explain analyze insert into target select a.id, nextval('drawn') from ${late}`)
+      const [rows] = await run(t, "select currval('fired') as f, currval('drawn') as d, count(*), max(n) from target")
+      await client.query('rollback')
+      assert.match(lines.join(), /Replanned/)
+      assert.deepEqual(rows, ['1,3000,3000,3000'])
+    })
 
     test('so it does in a routine', async (t) => {
       await client.query(`create function found() returns int language plpgsql as $$ begin
@@ -244,7 +288,7 @@ for (const nodes of [1, 3])
       assert.ok(work < 20, `${work}`)
     })
 
-    test('a query with a volatile call never starts again', async (t) => {
+    test('a volatile call never runs again', async (t) => {
       const sql = `select nextval('calls') union all select count(*) from ${exploding} where a.id <= 100`
       assert.deepEqual((await run(t, sql))[0], ['1', '1000'])
       assert.deepEqual((await run(t, "select currval('calls')"))[0], ['1'])

@@ -152,8 +152,10 @@ export const plannerKnobs = {
   minFeedbackRows: threshold(1000, 1),
   /** For each FROM item: the counted work of a plan's runs from which planning it again may pay. */
   minFeedbackWork: threshold(25, 0),
-  /** Rows that a query holds back, so that it can still start again with another plan. */
-  maxReplanHeldRows: threshold(128, 1, 3),
+  /** Rows that a query holds back at least, so that it can still start again with another plan. */
+  minReplanHeldRows: threshold(128, 1, 3),
+  /** It holds further rows while each has cost more counted work than this, which is that of ten rows. */
+  maxFinalWorkPerRow: threshold(0.1, 0, 1e9),
   /** For so many rows that a hash join expects to hash, it first reads one of the other side. */
   hashedRowsPerPeekedRow: threshold(64, 0.1),
   /** A join first probes a small table if that costs at most this much, and this share of the join. */

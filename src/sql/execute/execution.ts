@@ -125,6 +125,10 @@ export class Execution extends Account {
   readsAhead = true
   /** The consumer takes every row, and has no use for the first ones early. */
   readsAllRows = false
+  /** Calls of routines that stand still until their expression is evaluated again (user-calls.ts). */
+  suspendedCalls = 0
+  /** Subqueries that have begun, and are not on the call stack. */
+  suspendedSubplans: Set<{ reset(x: Execution): void }> | undefined = undefined
   /** Operators yield while the session's counted work is above it (operators/replanning.ts). */
   workLimit = Number.POSITIVE_INFINITY
 
@@ -197,6 +201,12 @@ export class Execution extends Account {
     if (++this.#rows < this.pace) return false
     this.#rows = 0
     return this.spent
+  }
+
+  /** Closes the subqueries that stand still within an expression. They start afresh if it is evaluated again. */
+  abandonSubplans(): void {
+    for (const plan of this.suspendedSubplans ?? []) plan.reset(this)
+    this.suspendedSubplans = undefined
   }
 
   /** Out of an expression, back to the driver. */

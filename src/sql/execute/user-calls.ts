@@ -84,6 +84,7 @@ export function complete(x: Execution, site: object, begin: () => Call): Value {
   const held: Call | undefined = x.shared.get(site)
   if (held !== undefined) {
     x.shared.delete(site)
+    x.suspendedCalls--
     procedures.hold(held, false)
   }
   const call = held ?? begin()
@@ -96,6 +97,7 @@ export function complete(x: Execution, site: object, begin: () => Call): Value {
       if (value === YIELD && !procedures.calls.overdue(x)) continue
       x.blocker = session.blocker
       x.shared.set(site, call)
+      x.suspendedCalls++
       procedures.hold(call, true)
       x.suspend(value)
     }

@@ -68,6 +68,7 @@ export function generatesUniqueValues(scope: PlanScope, expr: Expr): boolean {
 /** Guards a call of a volatile function. */
 export function volatileCall(scope: PlanScope, call: Expr, name: string, given: Eval): Eval {
   scope.builder.callsVolatile = true
+  scope.builder.unsteady++
   scope.builder.callsNextval ||= name === 'nextval'
   let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
   if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'

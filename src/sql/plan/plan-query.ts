@@ -23,7 +23,7 @@ import type { Expr, Query, SortItem, Target } from '../query.ts'
 import type { Type } from '../types/type.ts'
 import { planAggregation } from './clauses/aggregate-plan.ts'
 import { distinctRows, sortsBeforeDistinct } from './clauses/distinct.ts'
-import { fromPath, partialSort } from './clauses/from-path.ts'
+import { partialSort } from './clauses/from-path.ts'
 import { planGapFill } from './clauses/gapfill-plan.ts'
 import { planLateColumns } from './clauses/late-columns.ts'
 import { inputOrder, rowGoal } from './clauses/row-goals.ts'
@@ -34,6 +34,7 @@ import { rowsAsked, rowsExpected, valueCount } from './cost/estimate.ts'
 import { combinedDistinct } from './cost/multicolumn-estimate.ts'
 import { filtered, groupedInto, limited, severalEach } from './cost/plan-estimates.ts'
 import { conjunctionSelectivity } from './cost/related-conditions.ts'
+import { restartableFrom } from './cost/restartable-from.ts'
 import { planDistributed } from './distributed/distribute.ts'
 import { equalityType, orderedType } from './expressions/collation.ts'
 import { compile, typeOf } from './expressions/compile.ts'
@@ -121,7 +122,7 @@ function uncosted(build: () => Planned): PreparedQuery {
 
 /** Returns the rows of FROM and WHERE of a statement that writes. */
 export function planFrom(scope: PlanScope): { operator: Operator; rows: number } {
-  const path = fromPath(scope, [], undefined)
+  const path = restartableFrom(scope, [], undefined)
   return { operator: path.build(), rows: path.rows }
 }
 
@@ -130,11 +131,11 @@ function prepareSelect(scope: PlanScope, taken: number | undefined): PreparedQue
   const keys = inputOrder(scope, goal !== undefined)
   let path: Path | undefined
   return {
-    estimate: () => selectEstimate(scope, (path ??= fromPath(scope, keys, goal))),
+    estimate: () => selectEstimate(scope, (path ??= restartableFrom(scope, keys, goal))),
     build: () => {
       const gather = path === undefined && taken === undefined ? planDistributed(scope) : undefined
       if (gather !== undefined) return planSelect(scope, gather, [])
-      path ??= fromPath(scope, keys, goal)
+      path ??= restartableFrom(scope, keys, goal)
       return planSelect(scope, { operator: path.build(), rows: path.rows, isGrouped: false }, path.ordered ? keys : [])
     },
   }

@@ -81,9 +81,8 @@ export function makePlan(
     adjust?.(builder)
     return { builder, planned: planQuery(builder, query, undefined) }
   }
-  const onlyReads = query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
-  const planAgain: Planner = (adjust) => bounded(context, () => planOnce(adjust))
-  const plan: Planner = onlyReads ? (adjust) => withReplanning(planOnce(adjust), planAgain) : planOnce
+  const onlyReads = isReadOnly(query, locks)
+  const plan = withReplanning(planOnce, onlyReads)
   const planRead = context.cluster !== undefined ? planClusterRead : context.hosts && planParallelRead
   // Fragments are planned by other sessions, which know only the present catalog.
   const mayDistribute = planRead && onlyReads && (setUpFragment !== undefined || !readsNewerStorage(context, locks))
@@ -119,6 +118,11 @@ export function makePlan(
     lacksValues: builder.lacksValues,
     busy: false,
   }
+}
+
+/** Whether it reads tables, and locks no row. */
+export function isReadOnly(query: Query, locks: Plan['locks']): boolean {
+  return query.command === 'select' && locks.length > 0 && locks.every((l) => l.mode === accessShare)
 }
 
 /** Whether statements on it need nothing but the transactional store. */

@@ -111,6 +111,8 @@ export class PlanBuilder {
   readonly workMemory: number
 
   observed = new ObservedRows(undefined)
+  /** The plan has effects, so each FROM without any may start again by itself (cost/restartable-from.ts). */
+  restartsJoins = false
   /** Whether SELECTs may be distributed, and whether one is. */
   distributes = false
   isDistributed = false
@@ -144,6 +146,14 @@ export class PlanBuilder {
     this.widths = explained ? new RowWidths() : undefined
     this.batchRows = context.planning?.batchRows ?? Number.POSITIVE_INFINITY
     this.workMemory = context.planning?.workMemory ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Returns a builder for a part of the same statement, whose scopes may have parents in this one. */
+  forSameStatement(): PlanBuilder {
+    const { context, tables, rows, runsWhole, isGeneric, functionBodies, hasLockingClause } = this
+    const builder = new PlanBuilder(context, tables, rows)
+    builder.#problems = this.#problems
+    return Object.assign(builder, { runsWhole, isGeneric, functionBodies, hasLockingClause })
   }
 
   /** The plan, or one within it, is made: its nodes are told which registers are read. */

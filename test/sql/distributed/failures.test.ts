@@ -101,11 +101,15 @@ test('a slow client holds the fragments back, and a node that is lost then cause
 test('cancellation reaches every fragment, and so does the loss of the gateway', async () => {
   await using cluster = await start()
   cluster.delay('10ms')
-  for (const mode of ['broadcast', 'shuffle']) {
+  for (const [mode, sql] of [
+    ['broadcast', large],
+    ['shuffle', large],
+    ['broadcast', 'select (select count(*) from t join u using (k))'],
+  ]) {
     await using tx = await cluster.connect(3).begin()
     await tx.query(`set local lattice.distributed_execution = ${mode}`)
     const abort = new AbortController()
-    const failed = assert.rejects(tx.query(large, [], { signal: abort.signal }), { code: 'query_canceled' })
+    const failed = assert.rejects(tx.query(sql, [], { signal: abort.signal }), { code: 'query_canceled' })
     await cluster.until(() => runningFragments(cluster) >= 3)
     abort.abort()
     await failed

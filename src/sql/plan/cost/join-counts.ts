@@ -48,6 +48,10 @@ export class JoinCounts {
     return this.#joins.length
   }
 
+  get haveEnded(): boolean {
+    return this.#joins.every(({ join }) => join.leftTotal !== undefined)
+  }
+
   /** Of the costliest join, without the relations that an earlier plan has read to their end. Their costs may be overestimates. */
   get cost(): number {
     return this.#joinCost - this.#countedCost

@@ -22,11 +22,18 @@ export class FragmentInputs {
   readonly shuffled = new Map<FragmentInput, ShuffledRows>()
   /** The columns that the plan reads of each input. */
   readonly columns = new Map<FragmentInput, ReadonlyMap<number, number>>()
+  readonly #query: Query
   readonly #inputs: Map<Entry, FragmentInput>
 
   constructor(query: Query, inputs: readonly FragmentInput[]) {
     const entries = tableEntries(query)
+    this.#query = query
     this.#inputs = new Map(inputs.map((input) => [entries[input.entry], input]))
+  }
+
+  /** Returns the same inputs for another plan. */
+  unread(): FragmentInputs {
+    return new FragmentInputs(this.#query, [...this.#inputs.values()])
   }
 
   #of(rel: Rel): FragmentInput | undefined {

@@ -42,9 +42,11 @@ import type { Aggregate, EntryColumn, Expr, Func, Query, SetReturning, Target, W
 import { SqlRecord } from '../../types/container/record.ts'
 import { recordOid, unknownOid, voidOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
+import { withReplanning } from '../cost/replanner.ts'
+import type { Planner } from '../heavy-reads.ts'
 import { containsSublink } from '../joins/rel.ts'
 import { locksFor } from '../partition-reach.ts'
-import { lockList, type Plan } from '../plan.ts'
+import { isReadOnly, lockList, type Plan } from '../plan.ts'
 import { planQuery } from '../plan-query.ts'
 import { checkRights, requireExecute } from '../query-privileges.ts'
 import { PlanBuilder, type PlanScope } from '../scope.ts'
@@ -228,12 +230,16 @@ function planStatement(
     ;(error as DbError).where = `SQL function "${f.name}" statement ${at + 1}`
     throw error
   }
-  const builder = new PlanBuilder(context, (outer.borrower?.source ?? outer).tables, outer.rows)
-  builder.borrower = outer.borrower
-  builder.runsWhole = builder.isGeneric = true
   const { locks, prunable, functionBodies } = bounded(context, () => lockList(query, context.names.catalog, context))
-  builder.functionBodies = functionBodies
-  const planned = planQuery(builder, query, undefined)
+  const plan: Planner = (adjust) => {
+    const builder = new PlanBuilder(context, (outer.borrower?.source ?? outer).tables, outer.rows)
+    builder.borrower = outer.borrower
+    builder.runsWhole = builder.isGeneric = true
+    builder.functionBodies = functionBodies
+    adjust?.(builder)
+    return { builder, planned: planQuery(builder, query, undefined) }
+  }
+  const { builder, planned } = withReplanning(plan, isReadOnly(query, locks))()
   builder.complete(planned.operator, planned.outputs)
   const targets = query.modify === undefined ? query.targets.filter((t) => !t.junk) : (query.modify.returning ?? [])
   // A query may change rows in WITH.
@@ -315,6 +321,7 @@ function begin(x: Execution, f: FunctionDescriptor, s: Statement, args: readonly
   if (x.depth >= maxDepth) throw new DbError('statement_too_complex', 'stack depth limit exceeded')
   if (isOwnStatement(f, s)) x.tx.startStatement()
   const inner = new Execution(s.builder.registers, args, x.tx, x.session, x.depth + 1)
+  inner.readsAllRows = f.returnsSet || s.writes !== undefined
   inner.startSlice()
   s.builder.running = inner
   for (const reset of s.builder.resets) reset(inner)

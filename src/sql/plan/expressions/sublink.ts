@@ -80,15 +80,17 @@ class SubPlan {
       this.operator.open(x)
       this.running = true
       start()
-    } else x.resumeSlice()
-    for (;;) {
-      const step = this.operator.next(x)
-      if (step === ROW) {
-        if (row()) continue
-        break
-      }
-      if (step === END) break
-      x.suspend(step)
+    } else {
+      x.suspendedSubplans?.delete(this)
+      x.resumeSlice()
+    }
+    try {
+      let step = this.operator.next(x)
+      while (step === ROW && row()) step = this.operator.next(x)
+      if (step !== ROW && step !== END) x.suspend(step)
+    } catch (error) {
+      ;(x.suspendedSubplans ??= new Set()).add(this)
+      throw error
     }
     this.running = false
     this.operator.close(x)

@@ -244,6 +244,7 @@ export class QueryRun extends StatementDriver {
     this.#endOptimism()
     this.#movable?.close()
     this.held?.close()
+    this.x.abandonSubplans()
     if (!this.#isFinished) this.#plan.operator.close(this.x)
     // Other statements may have run while the client paused.
     const isAlone = this.#reported === 0

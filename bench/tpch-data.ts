@@ -50,19 +50,23 @@ export function generateTpch(scale: number): Tpch {
 const packages = join(cache, 'python')
 const extension = (): string | undefined => globSync(join(packages, '**/tpch.duckdb_extension'))[0]
 
-/** Returns an environment in which python3 can import duckdb. */
-export function duckdbEnvironment(): NodeJS.ProcessEnv {
+/** Returns a runner of Python programs that import duckdb. bench/.python-version names the last Python that it has a build for. */
+export function duckdbPython(): (program: string, args: readonly string[], cwd?: string) => string {
+  const locate = ['-c', 'import sys; print(sys.executable)']
+  const python = execFileSync('python3', locate, { cwd: import.meta.dirname, encoding: 'utf8' }).trim()
   if (extension() === undefined) {
     const wanted = [`duckdb==${version}`, `duckdb-extension-tpch==${version}`]
-    execFileSync('python3', ['-m', 'pip', 'install', '-q', '--target', packages, ...wanted], { stdio: 'inherit' })
+    execFileSync(python, ['-m', 'pip', 'install', '-q', '--target', packages, ...wanted], { stdio: 'inherit' })
   }
-  return { ...process.env, PYTHONPATH: packages }
+  const env = { ...process.env, PYTHONPATH: packages }
+  return (program, args, cwd) =>
+    execFileSync(python, ['-c', program, ...args], { cwd, env, encoding: 'utf8', maxBuffer: 2 ** 30 })
 }
 
 function generate(directory: string, scale: number): void {
   console.error(`generating TPC-H at scale ${scale}`)
   mkdirSync(directory, { recursive: true })
-  const env = duckdbEnvironment()
+  const python = duckdbPython()
   const statements = [`load '${extension()}'`, `call dbgen(sf = ${scale})`]
   for (const [table, key] of Object.entries(primaryKeys))
     statements.push(
@@ -72,5 +76,5 @@ function generate(directory: string, scale: number): void {
     )
   statements.push("copy (select query as text from tpch_queries() order by query_nr) to 'queries.json' (array)")
   const program = 'import duckdb, sys\nfor statement in sys.argv[1:]: duckdb.execute(statement)'
-  execFileSync('python3', ['-c', program, ...statements], { cwd: directory, env })
+  python(program, statements, directory)
 }

@@ -14,7 +14,7 @@ import { SimRandom } from '../../src/testing/index.ts'
 import { startNode } from '../../test/cluster/node-process.ts'
 import { bin, postgresPort, startPostgres } from '../postgres.ts'
 import type { Options, Report } from '../report.ts'
-import { duckdbEnvironment } from '../tpch-data.ts'
+import { duckdbPython } from '../tpch-data.ts'
 
 const devices = 100
 const batchPoints = 100_000
@@ -150,8 +150,7 @@ print(json.dumps(dict(loadSeconds=load, bytes=os.path.getsize(path), answers=ans
 /** Its timestamptz is bucketed through ICU, so it gets the faster type without a zone. */
 function duckdb(path: string, files: readonly string[]): Result {
   const create = `create table points ${columns.replace('timestamptz', 'timestamp')}`
-  const args = ['-c', duckdbProgram, path, create, JSON.stringify(byTimeBucket), ...files]
-  return JSON.parse(execFileSync('python3', args, { env: duckdbEnvironment(), maxBuffer: 2 ** 30 }).toString())
+  return JSON.parse(duckdbPython()(duckdbProgram, [path, create, JSON.stringify(byTimeBucket), ...files]))
 }
 
 /** Sums of floats depend on their order. */

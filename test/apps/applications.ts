@@ -162,7 +162,7 @@ const exporter: Application = {
 export function installDuckdb(): Promise<string> {
   return installed('duckdb', async (into) => {
     await run(['python3', '-m', 'venv', into])
-    await run([join(into, 'bin/pip'), 'install', '-q', 'duckdb==1.5.5', 'duckdb-extension-postgres-scanner==1.5.5'])
+    await run([join(into, 'bin/pip'), 'install', '-q', 'duckdb==2.0.0', 'duckdb-extension-postgres-scanner==2.0.0'])
   })
 }
 
@@ -186,7 +186,7 @@ for setting in ('reset pg_pages_per_task', 'set pg_pages_per_task = 1'):
         text = ', '.join(f'"{name}"::text' for name in db.sql(f'from pg.{table}').columns)
         rows = db.sql(f'select {text} from pg.{table} order by all').fetchall()
         assert rows == db.sql(f"from postgres_query('pg', 'select {text} from {table}') order by all").fetchall(), table
-        assert db.sql(f'select count(*) from pg.{table}').fetchone() == (len(rows),), table
+        assert db.sql(f'select count(*) from pg.{table}').fetchall() == [(len(rows),)], table
         total += len(rows)
     print(len(tables), total)`
     assert.equal(await run([join(await installDuckdb(), 'bin/python'), '-c', script, url]), '12 19110\n'.repeat(2))

@@ -62,10 +62,10 @@ export function fromConda(directory: string, ...packages: string[]): Promise<str
 
 export const djangoVersion = '6.1.4'
 
-/** Returns the bin directory of a Python 3.12 with Django and pgcli. */
+/** Returns the bin directory of a Python 3.15 with Django and pgcli. */
 export async function python(): Promise<string> {
   const directory = await installed('python', async (into) => {
-    await fromConda(into, 'python=3.12', 'pip')
+    await fromConda(into, 'python=3.15', 'pip')
     await run([join(into, 'env/bin/pip'), 'install', '-q', `django==${djangoVersion}`, 'psycopg[binary]', 'pgcli'])
   })
   return join(directory, 'env/bin')

@@ -19,6 +19,7 @@ export function prepareHosts(cluster: ProcessCluster): (node: number) => NodeOpt
   execFileSync('ip', ['link', 'set', 'lo', 'up'])
   const library = join(cluster.directory, 'stalled-disk.so')
   execFileSync('cc', [
+    '-std=c23',
     '-Wall',
     '-Werror',
     '-shared',

@@ -9,7 +9,7 @@
 #define STALLING(type, name, parameters, ...)                                  \
   type name parameters {                                                       \
     const char *flag = getenv("DISK_STALLED_WHILE");                           \
-    while (flag != NULL && access(flag, F_OK) == 0) poll(NULL, 0, 10);         \
+    while (flag != nullptr && access(flag, F_OK) == 0) poll(nullptr, 0, 10);   \
     return ((type(*) parameters)dlsym(RTLD_NEXT, #name))(__VA_ARGS__);         \
   }
 

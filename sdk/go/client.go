@@ -142,8 +142,7 @@ func (c *Client) pool(n *node) (*pgxpool.Pool, error) {
 // acquireFrom goes without commit tokens if the server is a pooler such as PgBouncer, which rejects their option.
 func acquireFrom(ctx context.Context, n *node, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	conn, err := pool.Acquire(ctx)
-	var rejection *pgconn.PgError
-	if errors.As(err, &rejection) && rejection.Code == "08P01" {
+	if rejection, ok := errors.AsType[*pgconn.PgError](err); ok && rejection.Code == "08P01" {
 		n.rejectsTokens.Store(true)
 		return pool.Acquire(ctx)
 	}

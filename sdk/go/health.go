@@ -84,7 +84,6 @@ func (b *balancer) watch(n *node) {
 			conn.Close()
 		}
 		conn, condition = nil, 0
-		var failure net.Error
 		if err == nil {
 			// It is a server without health checks.
 			time.AfterFunc(unsupportedRest, func() {
@@ -94,7 +93,7 @@ func (b *balancer) watch(n *node) {
 			})
 			b.note(n, 0, took)
 			return
-		} else if (errors.As(err, &failure) && failure.Timeout()) || errors.Is(err, syscall.EHOSTUNREACH) {
+		} else if failure, ok := errors.AsType[net.Error](err); (ok && failure.Timeout()) || errors.Is(err, syscall.EHOSTUNREACH) {
 			condition = unavailable
 		}
 	}

@@ -123,8 +123,7 @@ func (c *Client) attempt(ctx context.Context, begin string, readOnly bool, body 
 		return false, nil
 	}
 	code := ""
-	var serverError *pgconn.PgError
-	if errors.As(err, &serverError) {
+	if serverError, ok := errors.AsType[*pgconn.PgError](err); ok {
 		code = serverError.Code
 	}
 	lost := conn.Conn().IsClosed()

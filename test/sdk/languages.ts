@@ -52,14 +52,9 @@ export const languages: readonly Language[] = [
       ['cargo', 'fmt', '--check'],
       cargoBuild,
       ['cargo', 'test', '--lib', ...target],
-      // Each of these compiles the dependencies again.
-      ...scaled(
-        [],
-        [
-          ['cargo', 'clippy', '--all-targets', ...target, '--', '-D', 'warnings'],
-          ['cargo', 'package', '--allow-dirty', ...target],
-        ],
-      ),
+      ['cargo', 'clippy', '--all-targets', ...target, '--', '-D', 'warnings'],
+      // This compiles the dependencies again.
+      ...scaled([], [['cargo', 'package', '--allow-dirty', ...target]]),
     ],
     command: (program, url) => [join(out, 'rust/debug/examples', program), url],
   },
@@ -72,7 +67,7 @@ export const languages: readonly Language[] = [
   },
   {
     name: 'python',
-    probes: [['python3', '-c', 'import ensurepip, sys; assert sys.version_info >= (3, 11)']],
+    probes: [['python3', '-c', 'import ensurepip, sys; assert sys.version_info >= (3, 15)']],
     downloads: pythonPackage,
     steps: [
       ...pythonPackage,
@@ -86,7 +81,7 @@ export const languages: readonly Language[] = [
     name: 'java',
     probes: [
       ['mvn', '--version'],
-      ['javac', '--release', '17', '--version'],
+      ['javac', '--release', '25', '--version'],
     ],
     downloads: [['mvn', '--quiet', '--batch-mode', 'dependency:resolve', 'dependency:resolve-plugins']],
     steps: [
@@ -105,7 +100,7 @@ export const languages: readonly Language[] = [
     ],
     command: (program, url) => [
       ...['java', '-XX:TieredStopAtLevel=1', '-cp', jars + delimiter + join(out, 'java')],
-      program === 'scenario' ? 'Scenario' : 'Transfer',
+      program === 'scenario' ? 'scenario.Scenario' : 'examples.Transfer',
       url.replace('postgres://lattice@', 'jdbc:postgresql://'),
     ],
   },

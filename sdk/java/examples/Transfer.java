@@ -1,3 +1,5 @@
+package examples;
+
 import static latticedb.TxOptions.DEFAULT;
 
 import java.sql.PreparedStatement;
@@ -30,12 +32,12 @@ public final class Transfer {
                 return update.executeBatch();
               }
             });
-      } catch (OutcomeUnknownException error) {
+      } catch (OutcomeUnknownException _) {
         System.out.println("check the balances before repeating the transfer");
       }
       List<Integer> balances =
           db.query(DEFAULT, row -> row.getInt(1), "select balance from wallet where id = ?", 2);
-      System.out.println("balance: " + balances.get(0));
+      System.out.println("balance: " + balances.getFirst());
       db.execute(DEFAULT, "drop table wallet");
     }
   }

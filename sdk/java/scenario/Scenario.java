@@ -1,3 +1,5 @@
+package scenario;
+
 import static latticedb.TxOptions.DEFAULT;
 
 import java.sql.Connection;

@@ -5,7 +5,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, Literal, Self, TypeVar, cast, get_args
+from typing import Any, Literal, Self, cast, get_args
 
 import psycopg
 from psycopg import Connection, sql
@@ -18,7 +18,6 @@ from psycopg_pool import ConnectionPool, PoolTimeout
 from ._balancer import Balancer, Node, NodeStatus
 from ._health import INTERVAL
 
-T = TypeVar("T")
 Consistency = Literal["one", "two", "quorum", "local_quorum", "all"]
 Isolation = Literal["read committed", "repeatable read", "serializable"]
 
@@ -72,7 +71,7 @@ class Client:
             self.close()
             raise
 
-    def transaction(
+    def transaction[T](
         self,
         body: Callable[[Connection], T],
         *,
@@ -146,7 +145,7 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _run(self, body: Callable[[Connection], T], begin: str | None, read_only: bool, retries: int) -> T:
+    def _run[T](self, body: Callable[[Connection], T], begin: str | None, read_only: bool, retries: int) -> T:
         attempt = 0
         while True:
             try:
@@ -170,7 +169,7 @@ class Client:
         except psycopg.Error as error:
             raise OutcomeUnknownError(f"the outcome of the transaction is unknown: {cause}") from error
 
-    def _attempt(self, body: Callable[[Connection], T], begin: str | None, read_only: bool) -> T:
+    def _attempt[T](self, body: Callable[[Connection], T], begin: str | None, read_only: bool) -> T:
         node, pool, connection = self._connect()
         node.in_use.add(connection)
         committing = failed = False

@@ -119,7 +119,7 @@ final class Balancer {
       node.failures = 0;
       node.requests++;
     } else if (node.breaker() != Breaker.OPEN) {
-      int doublings = Math.min(Math.max(0, ++node.failures - FAILURES_TO_OPEN), MAX_DOUBLINGS);
+      int doublings = Math.clamp(++node.failures - FAILURES_TO_OPEN, 0, MAX_DOUBLINGS);
       node.openUntilNanos = System.nanoTime() + (cooldownNanos << doublings);
     }
   }

@@ -46,7 +46,7 @@ public final class Client implements AutoCloseable {
     slots = new Semaphore(options.maxConnections(), true);
     retries = options.retries();
     try {
-      run(TxOptions.DEFAULT.asReadOnly(), tx -> null, 0);
+      run(TxOptions.DEFAULT.asReadOnly(), _ -> null, 0);
     } catch (SQLException error) {
       cluster.close();
       throw error;
@@ -150,7 +150,7 @@ public final class Client implements AutoCloseable {
     }
     String sql = "select pg_catalog.lattice_commit_outcome(?)";
     try {
-      return query(TxOptions.DEFAULT, row -> row.getBoolean(1), sql, outcome.token).get(0);
+      return query(TxOptions.DEFAULT, row -> row.getBoolean(1), sql, outcome.token).getFirst();
     } catch (SQLException error) {
       outcome.retryable.addSuppressed(error);
       throw new OutcomeUnknownException(outcome.retryable);

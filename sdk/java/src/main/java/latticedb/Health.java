@@ -48,9 +48,10 @@ final class Health {
       return;
     }
     watched = true;
-    Thread thread = new Thread(() -> run(address, goesOn), "latticedb health " + address);
-    thread.setDaemon(true);
-    thread.start();
+    Thread.ofPlatform()
+        .daemon()
+        .name("latticedb health " + address)
+        .start(() -> run(address, goesOn));
   }
 
   private void run(String address, BooleanSupplier goesOn) {
@@ -65,9 +66,9 @@ final class Health {
           isDue = check(channel) && pauseIf(goesOn);
         }
         break;
-      } catch (SocketTimeoutException | NoRouteToHostException silence) {
+      } catch (SocketTimeoutException | NoRouteToHostException _) {
         condition = 'U';
-      } catch (IOException refusal) {
+      } catch (IOException _) {
         // A node that drains still serves its sessions.
         condition = 0;
       }
@@ -85,7 +86,7 @@ final class Health {
 
   /** Returns false for a server without health checks. */
   private boolean check(Socket channel) throws IOException {
-    long start = System.nanoTime();
+    final long start = System.nanoTime();
     channel.getOutputStream().write(REQUEST);
     condition = channel.getInputStream().read();
     if (condition < 0) {

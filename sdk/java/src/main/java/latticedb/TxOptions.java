@@ -6,14 +6,17 @@ import java.util.Locale;
 public record TxOptions(Isolation isolation, boolean readOnly, Consistency consistency) {
   public static final TxOptions DEFAULT = new TxOptions(null, false, null);
 
+  /** Returns a copy with this isolation level. */
   public TxOptions withIsolation(Isolation level) {
     return new TxOptions(level, readOnly, consistency);
   }
 
+  /** Returns a copy with this consistency level for quorum tables. */
   public TxOptions withConsistency(Consistency level) {
     return new TxOptions(isolation, readOnly, level);
   }
 
+  /** Returns a copy for a read-only transaction. */
   public TxOptions asReadOnly() {
     return new TxOptions(isolation, true, consistency);
   }

@@ -19,15 +19,12 @@ const { pathToFileURL } = require('node:url')
 const args = process.argv.slice(2)
 const source = join(__dirname, '../src/cli/main.ts')
 const main = existsSync(source) ? source : join(__dirname, '../lib/cli/main.js')
-const modules = require('node:module')
 
 // Bun and Deno report a version of Node, but take none of its flags.
 const isNode = !process.versions.bun && !process.versions.deno
 
-// Module hooks arrived in 22.15, and in 23.5 on the following release line.
-if (isNode && modules.registerHooks === undefined) {
-  const needed = process.versions.node.startsWith('23.') ? '23.5' : '22.15'
-  process.stderr.write(`LatticeDB needs Node ${needed} or later, but this is Node ${process.versions.node}.\n`)
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  process.stderr.write(`LatticeDB needs Node 26 or later, but this is Node ${process.versions.node}.\n`)
   process.exit(1)
 }
 
@@ -53,19 +50,15 @@ if (isNode && (args[0] === 'start' || args[0] === 'demo')) {
     process.execve(process.execPath, [process.execPath, ...command], process.env)
   } else supervise(command)
 } else {
-  if (isNode) modules.enableCompileCache(process.env.NODE_COMPILE_CACHE)
+  if (isNode) require('node:module').enableCompileCache(process.env.NODE_COMPILE_CACHE)
   import(pathToFileURL(main).href)
 }
 
 /** @returns {string[]} */
 function serverFlags() {
-  const flags = readFileSync(join(__dirname, 'node-flags'), 'utf8')
-    .trim()
-    .split(/\s+/)
-    .filter((flag) => !flag.startsWith('--external-memory') || Number.parseInt(process.versions.v8, 10) >= 14)
-  const heap = '--max-old-space-size-percentage'
+  const flags = readFileSync(join(__dirname, 'node-flags'), 'utf8').trim().split(/\s+/)
   const limited = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ').includes('max-old-space')
-  return limited || !process.allowedNodeEnvironmentFlags.has(heap) ? flags : [...flags, `${heap}=50`]
+  return limited ? flags : [...flags, '--max-old-space-size-percentage=50']
 }
 
 /**

@@ -46,7 +46,6 @@ export const bundled: readonly string[] = [
   's3mini',
   'snowball-stemmers',
   'string-width',
-  'temporal-polyfill',
   'valibot',
   'ws',
 ]
@@ -191,7 +190,8 @@ export async function bundle(out: string, entries: Record<'node' | 'browser', re
       cwd: root,
       platform: 'node',
       external: (specifier) => external.includes(packageOf(specifier)),
-      transform: { target: 'es2024' },
+      // An old Node must parse the entry points to reach the version check, so `using` is compiled away.
+      transform: { target: 'es2025' },
       treeshake: { moduleSideEffects: (id) => (id.startsWith(source) ? effectful.test(id) : undefined) },
       preserveEntrySignatures: 'strict',
       experimental: { attachDebugInfo: 'none' },

@@ -1,4 +1,4 @@
-/** Installs dependencies that are kept out of `npm ci`: benchmark peers, test runners, other Node versions. */
+/** Installs dependencies that are kept out of `npm ci`: benchmark peers, test runners, other runtimes. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

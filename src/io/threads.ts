@@ -17,8 +17,8 @@ export interface ThreadPorts {
 /** A thread as its creator sees it. */
 export interface Thread extends ThreadPorts {
   /**
-   * Moves an accepted TCP socket that has not been read, in order with the messages of `calls`. Returns false if this socket
-   * or this version of Node.js does not allow it.
+   * Moves an accepted TCP socket that has not been read, in order with the messages of `calls`. Returns false if the socket
+   * cannot move.
    */
   sendSocket(socket: Socket, id: number): boolean
   /** Gives this thread and another a port to each other. Each is told the other's id. */

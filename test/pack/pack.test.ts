@@ -1,4 +1,4 @@
-/** Both install routes as the README gives them, outside the checkout, on each supported major version of Node. */
+/** Both install routes as the README gives them, outside the checkout. */
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -15,14 +15,12 @@ import { withoutChromium } from '../browser/chromium.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { releaseTest, sampled, scaled } from '../scale.ts'
 import { startDemo } from './demo.ts'
-import { Project, pinned, root, runtime, tools } from './installed.ts'
+import { Project, pinned, root, tools } from './installed.ts'
 import { nextProject, runExample } from './next-example.ts'
 import { platforms, smokeTest } from './platforms.ts'
 import * as programs from './programs.ts'
 import { below, clone, fromTarball, installFrom, old, scratch, snippets, withoutPeers } from './routes.ts'
 
-const floor = runtime('node-22-floor')
-const supported = scaled([floor], [floor, runtime('node-24'), pinned])
 const needsPsql = { skip: spawnSync('psql', ['--version']).error && 'psql, pgbench: not installed' }
 // An install from git builds the package again, so CI takes that route only with a miniature package.
 const fromGit = scaled(false, true) ? await installFrom('git', clone) : withoutPeers
@@ -97,12 +95,10 @@ describe('the installed package', { concurrency: 2 }, () => {
     assert.equal(await clone.run('bin/lattice --version', old), `${version}\n`)
   })
 
-  test('the README and its further examples run in order, with only the ports changed', {
-    skip: floor.skip,
-  }, async () => {
+  test('the README and its further examples run in order, with only the ports changed', async () => {
     const here = below(fromGit)
     const [, start, ...rest] = snippets
-    await using demo = await startDemo(here, start.text.trim(), floor)
+    await using demo = await startDemo(here, start.text.trim(), pinned)
     const status = await (await fetch(`${/http:\/\/[\d.:]+/.exec(demo.greeting)![0]}/status`)).json()
     const { members } = status as { members: { node: number; httpPort: number }[] }
     const { httpPort } = members.find(({ node }) => node === 2)!
@@ -115,31 +111,29 @@ describe('the installed package', { concurrency: 2 }, () => {
       here.write('snippet.mjs', text)
       const sql = `npx lattice sql postgres://127.0.0.1:${demo.ports[1]} -f snippet.mjs`
       const commands: Record<string, string> = { sh: `set -e\n${text}`, js: 'node snippet.mjs', sql }
-      const output = await here.run(commands[snippet.language], floor)
+      const output = await here.run(commands[snippet.language])
       for (const [, promised] of text.matchAll(/^console\.log.* \/\/ (.*)$/gm)) assert.equal(output, `${promised}\n`)
       printed += output
     }
     assert.match(printed, /AC\/DC[\s\S]*pass 1[\s\S]*Responses Needed: 1[\s\S]*UPDATE 1/)
   })
 
-  for (const node of supported) {
-    test(`every entry point loads by import and require on ${node.name}`, { skip: node.skip }, async () => {
-      const here = below(node === floor ? fromTarball : fromGit)
-      here.write('program.mjs', programs.esm)
-      here.write('program.cjs', programs.commonJs)
-      assert.equal(await here.run('node program.mjs', node), programs.entriesOutput(1))
-      assert.equal(await here.run('node program.cjs', node), programs.entriesOutput(2))
-    })
+  test('every entry point loads by import and require', async () => {
+    const here = below(fromGit)
+    here.write('program.mjs', programs.esm)
+    here.write('program.cjs', programs.commonJs)
+    assert.equal(await here.run('node program.mjs'), programs.entriesOutput(1))
+    assert.equal(await here.run('node program.cjs'), programs.entriesOutput(2))
+  })
 
-    test(`npx lattice demo serves the sample data on ${node.name}`, { skip: node.skip }, async () => {
-      const here = below(fromTarball)
-      await using demo = await startDemo(here, scaled('npx lattice demo --nodes 1', 'npx lattice demo'), node)
-      const count = `npx lattice sql postgres://127.0.0.1:${demo.ports.at(-1)} --format csv -c 'select count(*) from artist'`
-      assert.deepEqual(await here.attempt(count, node), { status: 0, stdout: 'count\n275\n', stderr: '' })
-      const script = await fetch(`${/Web console: (\S+)/.exec(demo.greeting)![1]}_console/app.js`)
-      assert.match(await script.text(), /Slow-query log/)
-    })
-  }
+  test('npx lattice demo serves the sample data', async () => {
+    const here = below(fromTarball)
+    await using demo = await startDemo(here, scaled('npx lattice demo --nodes 1', 'npx lattice demo'), pinned)
+    const count = `npx lattice sql postgres://127.0.0.1:${demo.ports.at(-1)} --format csv -c 'select count(*) from artist'`
+    assert.deepEqual(await here.attempt(count), { status: 0, stdout: 'count\n275\n', stderr: '' })
+    const script = await fetch(`${/Web console: (\S+)/.exec(demo.greeting)![1]}_console/app.js`)
+    assert.match(await script.text(), /Slow-query log/)
+  })
 
   test('one Drizzle program with a live query runs on a directory, a fork, and simulated and real clusters', async (t) => {
     const here = withTodos()
@@ -173,9 +167,8 @@ describe('the installed package', { concurrency: 2 }, () => {
     assert.ok((await browserClientBytes(withoutPeers.directory)) < 4000)
   })
 
-  test('its worker threads and bundled libraries load', { skip: floor.skip }, () =>
-    smokeTest(below(withoutPeers), platforms[0], 'browser|threads|libraries'),
-  )
+  test('its worker threads and bundled libraries load', () =>
+    smokeTest(below(withoutPeers), platforms[0], 'browser|threads|libraries'))
 
   for (const platform of platforms)
     releaseTest(`the smoke suite passes on ${platform.name}`, { skip: platform.skip }, () =>
@@ -203,7 +196,7 @@ describe('the installed package', { concurrency: 2 }, () => {
   })
 
   test('an old Node gets one sentence', { skip: old.skip }, async () => {
-    const sentence = 'LatticeDB needs Node 22.15 or later, but this is Node 20.20.2.\n'
+    const sentence = 'LatticeDB needs Node 26 or later, but this is Node 20.20.2.\n'
     assert.deepEqual(await fromGit.attempt('npx lattice demo', old), { status: 1, stdout: '', stderr: sentence })
     for (const entry of ['latticedb', 'latticedb/events', 'latticedb/testing']) {
       for (const load of [`import('${entry}')`, `(async () => require('${entry}'))()`]) {
@@ -234,12 +227,12 @@ describe('the installed package', { concurrency: 2 }, () => {
     }
   })
 
-  test('Node 22 issues certificates, retries live sync and survives reset upgrades', { skip: floor.skip }, async () => {
+  test('it issues certificates, retries live sync and survives reset upgrades', async () => {
     const here = below(fromTarball)
-    assert.match(await here.run('npx lattice cert authority && npx lattice cert node 1', floor), /node-1\.crt/)
+    assert.match(await here.run('npx lattice cert authority && npx lattice cert node 1'), /node-1\.crt/)
     here.write('sync.mjs', programs.refusedSync)
-    assert.equal(await here.run('node sync.mjs', floor), 'retried\n')
-    await using demo = await startDemo(here, 'npx lattice demo --nodes 1 --empty', floor)
+    assert.equal(await here.run('node sync.mjs'), 'retried\n')
+    await using demo = await startDemo(here, 'npx lattice demo --nodes 1 --empty', pinned)
     const [origin, port] = /http:\/\/127\.0\.0\.1:(\d+)/.exec(demo.greeting)!
     const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n'
     for (let i = 0; i < 20; i++) {
@@ -259,7 +252,7 @@ describe('the installed package', { concurrency: 2 }, () => {
     const page = readFileSync(join(root, 'docs/reference/client.md'), 'utf8')
     here.write('reference.mts', [...page.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(([, text]) => text).join('\n'))
     const types = `--types node --typeRoots ${root}/node_modules/@types`
-    const tsc = `${root}/node_modules/.bin/tsc --noEmit --strict --target es2024 ${types}`
+    const tsc = `${root}/node_modules/.bin/tsc --noEmit --strict --target esnext ${types}`
     assert.equal(await here.run(`${tsc} --module nodenext typed.mts typed.cts reference.mts`), '')
     assert.equal(await here.run(`${tsc} --module preserve typed.mts`), '')
   })

@@ -1,18 +1,14 @@
-/**
- * The package in the test runners that users have, on the versions of Node that it supports: node:test, vitest, and jest
- * as it comes, which takes CommonJS only.
- */
+/** The package in the test runners that users have: node:test, vitest, and jest as it comes, which takes CommonJS only. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { releaseTest, sampled, scaled } from '../scale.ts'
-import { pinned, root, runtime, tools } from './installed.ts'
+import { releaseTest, scaled } from '../scale.ts'
+import { root, tools } from './installed.ts'
 import { below, fromTarball } from './routes.ts'
 
 const body = readFileSync(join(import.meta.dirname, 'runners/body.js.txt'), 'utf8')
-const versions = [...['node-22-floor', 'node-22', 'node-24'].map(runtime), pinned]
 
 const files = {
   'node.test.mjs': `import { strict as assert } from 'node:assert'
@@ -68,12 +64,10 @@ here.write('package.json', '{"private":true}')
 for (const [name, text] of Object.entries(files)) here.write(name, text)
 
 for (const [runner, command] of Object.entries(commands)) {
-  for (const node of sampled(versions, versions.length)) {
-    test(`${runner} on ${node.name}`, { skip: node.skip }, async () => {
-      const { status, stdout, stderr } = await here.attempt(command, node)
-      assert.equal(status, 0, stdout + stderr)
-    })
-  }
+  test(`${runner} passes`, async () => {
+    const { status, stdout, stderr } = await here.attempt(command)
+    assert.equal(status, 0, stdout + stderr)
+  })
   test(`a failure in ${runner} tells its seed and how to replay it`, async () => {
     const onlyPlanted =
       runner === 'node:test' ? command.replace('--test', '$& --test-name-pattern=planted') : `${command} -t planted`

@@ -62,7 +62,6 @@ export const packages: Record<string, readonly string[]> = {
   sql: [
     'libpg-query',
     '@pgsql/types',
-    'temporal-polyfill',
     'bcryptjs',
     'snowball-stemmers',
     'jsts',
@@ -75,7 +74,7 @@ export const packages: Record<string, readonly string[]> = {
     'node:buffer',
   ],
   monitoring: ['node:zlib'],
-  operations: ['node:zlib', 'temporal-polyfill', '@pgsql/types'],
+  operations: ['node:zlib', '@pgsql/types'],
   models: ['@pgsql/types'],
   modes: ['@pgsql/types', 'node:crypto'],
   security: ['node:crypto', 'node:module', '@peculiar/x509', 'reflect-metadata', '@mongodb-js/saslprep'],

@@ -1,5 +1,5 @@
 /**
- * The garbage collector's flags that depend on the configuration or on V8's version. The launchers pass those of the default
+ * The garbage collector's flags that depend on the configuration. The launchers pass those of the default
  * configuration (bin/node-flags), and a server that needs others restarts with them.
  */
 import { setFlagsFromString } from 'node:v8'
@@ -33,9 +33,9 @@ export function missingCollectorFlags(
     `--heap-growing-percent=${heapGrowthPercent(connections, budget)}`,
     // After a flush the planner and DDL, which run rarely, are compiled again inside a statement.
     budget.total >= smallBudgetBytes ? '--no-flush-bytecode' : '--flush-bytecode',
+    // Otherwise buffers use up the heap's limit without raising it, and a bulk load collects fully after each 8 MB.
+    '--external-memory-accounted-in-global-limit',
   ]
-  // Otherwise buffers use up the heap's limit without raising it, and a bulk load collects fully after each 8 MB.
-  if (Number.parseInt(process.versions.v8, 10) >= 14) wanted.push('--external-memory-accounted-in-global-limit')
   return wanted.filter((flag) => [...unset, ...given].findLast((one) => nameOf(one) === nameOf(flag)) !== flag)
 }
 

@@ -29,13 +29,11 @@ export interface ReplayedResult {
 
 /** The result is removed once the ORM has it, so the queries of a plugin reach the database. */
 const replays = new AsyncLocalStorage<{ result: ReplayedResult | undefined }>()
-let running = 0
 let isInstalled = false
 
 export async function replay<T>(result: ReplayedResult, execute: () => Promise<T>): Promise<T> {
   if (!isInstalled) install(createRequire(import.meta.url)('pg'))
   const pending: { result: ReplayedResult | undefined } = { result }
-  running++
   try {
     const mapped = await replays.run(pending, execute)
     if (pending.result === undefined) return mapped
@@ -44,8 +42,6 @@ export async function replay<T>(result: ReplayedResult, execute: () => Promise<T
     })
   } finally {
     pending.result = undefined
-    // Before Node 24, an enabled storage slows every promise of the process.
-    if (--running === 0) replays.disable()
   }
 }
 
@@ -71,7 +67,7 @@ function wrap<T extends object>(
 ): void {
   const original = prototype[name] as (...args: unknown[]) => unknown
   function wrapped(this: T, ...args: unknown[]): unknown {
-    const isReplay = running > 0 && replays.getStore()?.result !== undefined && typeof args.at(-1) !== 'function'
+    const isReplay = replays.getStore()?.result !== undefined && typeof args.at(-1) !== 'function'
     const answered = isReplay ? answer(this, args[0] as DriverQuery) : undefined
     return answered === undefined ? original.apply(this, args) : Promise.resolve(answered)
   }

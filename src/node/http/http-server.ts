@@ -21,7 +21,7 @@ import { formatAddress, type ListenAddress } from '../config/address.ts'
 import type { HttpPages } from './http-pages.ts'
 
 /** An import would read every export of the module, one of which loads a whole HTTP client. */
-const { createServer, IncomingMessage: Message } = process.getBuiltinModule('node:http')
+const { createServer } = process.getBuiltinModule('node:http')
 /** Load balancers keep idle connections for a minute: who closes first must not be us. */
 const keepAliveMs = 72_000
 
@@ -38,23 +38,6 @@ export interface HttpListener extends ListenAddress {
   readonly tls?: HttpTls
   /** Accepted names in the Host header; see `isAllowedHost`. */
   readonly hosts: readonly string[]
-}
-
-/**
- * Node treats every request with an Upgrade header as an upgrade. With this class it serves all but the accepted ones as
- * HTTP/1.1, which clients that offer h2c expect. Node 22.15 has no `shouldUpgradeCallback`.
- */
-function upgradingOnly(accepts: (request: IncomingMessage) => boolean): typeof IncomingMessage {
-  return class extends Message {
-    // Not a field: the base constructor calls the setter.
-    declare upgradeOffered: boolean
-    get upgrade(): boolean {
-      return this.upgradeOffered && (this.method === 'CONNECT' || accepts(this))
-    }
-    set upgrade(offered: boolean) {
-      this.upgradeOffered = offered
-    }
-  }
 }
 
 export type Probes = Pick<HttpPages, 'unready' | 'failing'> & Partial<Pick<HttpPages, 'sql'>>
@@ -74,13 +57,12 @@ export class HttpServer {
       keepAlive: true,
       keepAliveInitialDelay: keepAliveMs,
       maxHeaderSize: maxHeaderBytes,
-      IncomingMessage: upgradingOnly(
-        ({ method, url, headers }) =>
-          method === 'GET' &&
-          (url!.startsWith('/db/') || isSqlTunnel(url!)) &&
-          headers.upgrade?.toLowerCase() === 'websocket' &&
-          isAllowedHost(hosts, headers.host),
-      ),
+      // Other requests are served as HTTP/1.1, which clients that offer h2c expect.
+      shouldUpgradeCallback: ({ method, url, headers }: IncomingMessage) =>
+        method === 'GET' &&
+        (url!.startsWith('/db/') || isSqlTunnel(url!)) &&
+        headers.upgrade?.toLowerCase() === 'websocket' &&
+        isAllowedHost(hosts, headers.host),
     }
     this.#server =
       tls === undefined ? createServer(options) : https().createServer({ ...options, ...secureContext(tls) })

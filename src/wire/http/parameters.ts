@@ -5,7 +5,6 @@
  * Not here: positions (cursor.ts).
  */
 import { DbError } from '../../base/index.ts'
-import { temporal } from '../../sql/types/datetime/temporal.ts'
 
 export type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
@@ -65,7 +64,7 @@ export function readTime(given: unknown, name: string): number {
 
 function instant(given: string): number {
   try {
-    return temporal().Instant.from(given).epochMilliseconds
+    return Temporal.Instant.from(given).epochMilliseconds
   } catch {
     return Number.NaN
   }

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 const usualBytes = 4096
 const asked = new Map<string, Promise<number>>()
 
-/** Older versions of Node omit `frsize`, so stat(1) is asked once if `bsize` is unusual. */
+/** Node 26.0 omits `frsize`, so stat(1) is asked once if `bsize` is unusual. */
 export async function blockBytes(path: string, { bsize, frsize }: { bsize: number; frsize?: number }): Promise<number> {
   if (frsize !== undefined || bsize <= usualBytes || process.platform !== 'linux') return frsize || bsize
   if (!asked.has(path)) {

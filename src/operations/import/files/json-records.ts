@@ -2,7 +2,6 @@
  * Splits JSON text into records without holding the file: the elements of an array, the values of JSON Lines, or the
  * features of a GeoJSON FeatureCollection. Numbers keep their digits, and MongoDB's Extended JSON becomes plain JSON.
  */
-import { Temporal } from 'temporal-polyfill'
 import { lineBreaksIn } from '../../../io/text-decoder.ts'
 import { badFile, type DataFile, excerpt, maxRecordLength } from './data-file.ts'
 

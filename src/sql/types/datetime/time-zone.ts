@@ -14,7 +14,6 @@ import zoneFile from '../../catalog/data/pg_timezone_names.json' with { type: 'j
 import { cachedParser } from '../../regexp/parse-cache.ts'
 import { civilOf, type Micros, unixEpochDays, unixEpochSeconds } from './calendar.ts'
 import { changesIn, type PosixZone, parsePosixZone } from './posix-zone.ts'
-import { temporal } from './temporal.ts'
 
 export interface Zone {
   readonly name: string
@@ -216,7 +215,7 @@ export class AbbreviatedZone extends ChangingZone implements Zone {
 }
 
 function zonedAt(unixSeconds: number, zone: string): Temporal.ZonedDateTime {
-  return new (temporal().ZonedDateTime)(BigInt(Math.floor(unixSeconds)) * 1_000_000_000n, zone)
+  return new Temporal.ZonedDateTime(BigInt(Math.floor(unixSeconds)) * 1_000_000_000n, zone)
 }
 
 /** All of the IANA database, older spellings included. */
@@ -245,7 +244,7 @@ function openZone(name: string): Zone | undefined {
 function ianaZone(name: string): Zone | undefined {
   if (!/^[A-Za-z]/.test(name)) return undefined
   try {
-    const probe = new (temporal().ZonedDateTime)(0n, name)
+    const probe = new Temporal.ZonedDateTime(0n, name)
     return probe.timeZoneId === 'UTC' ? new FixedZone(name, 0, 'UTC') : new NamedZone(probe.timeZoneId)
   } catch (error) {
     if (error instanceof RangeError) return undefined

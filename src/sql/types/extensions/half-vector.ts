@@ -12,39 +12,18 @@ import { formatFloat4 } from '../number/floats.ts'
 import { allocateShared, shared } from '../shared-buffer.ts'
 import { checkDimensions, FloatVectorType, notFinite } from './float-vector.ts'
 
-const infinityBits = 0x7c00
-const single = new Float32Array(1)
-const singleBits = new Uint32Array(single.buffer)
-/** The distance between neighbouring halves, by biased exponent. */
-const steps = Float64Array.from({ length: 32 }, (_, exponent) => 2 ** (Math.max(exponent, 1) - 25))
+const half = new Float16Array(1)
+const halfBits = new Uint16Array(half.buffer)
 
-/** Rounds to single precision, and then to the nearest half with ties to even. Node.js 22 has no Math.f16round. */
-function halfBits(value: number): number {
-  single[0] = value
-  const sign = (singleBits[0] >>> 16) & 0x8000
-  const exponent = Math.max(((singleBits[0] >>> 23) & 0xff) - 112, 1)
-  if (exponent > 30) return sign | infinityBits
-  // Doubles from 2^52 are integers, so the sum rounds.
-  const significand = Math.abs(single[0]) / steps[exponent] + 2 ** 52 - 2 ** 52
-  return sign | (((exponent - 1) << 10) + significand)
-}
-
-function halfValue(bits: number): number {
-  const exponent = (bits >> 10) & 31
-  const fraction = bits & 1023
-  if (exponent === 31) return fraction === 0 ? Number.POSITIVE_INFINITY : Number.NaN
-  return (bits & 0x8000 ? -1 : 1) * (exponent === 0 ? fraction : fraction + 1024) * steps[exponent]
-}
-
-/** Returns Infinity on overflow. */
+/** Rounds to single precision first, as pgvector does. Returns Infinity on overflow. */
 export function roundToHalf(value: number): number {
-  return halfValue(halfBits(value))
+  return Math.f16round(Math.fround(value))
 }
 
 function checkedHalf(value: number, text?: string): number {
   if (!Number.isFinite(value)) throw notFinite(value, 'halfvec')
-  const half = roundToHalf(value)
-  if (Number.isFinite(half)) return half
+  const rounded = roundToHalf(value)
+  if (Number.isFinite(rounded)) return rounded
   throw new DbError(
     'numeric_value_out_of_range',
     `"${text ?? formatFloat4(Math.fround(value))}" is out of range for type halfvec`,
@@ -83,7 +62,10 @@ export class HalfVectorType extends FloatVectorType {
   override encode(value: Float32Array, out: ByteWriter): void {
     out.u16(value.length)
     out.u16(0)
-    for (let i = 0; i < value.length; i++) out.u16(halfBits(value[i]))
+    for (let i = 0; i < value.length; i++) {
+      half[0] = value[i]
+      out.u16(halfBits[0])
+    }
   }
 
   override decode(bytes: Uint8Array, start: number, end: number): Float32Array {
@@ -95,7 +77,8 @@ export class HalfVectorType extends FloatVectorType {
     const offset = allocateShared(4 * length)
     const out = new Float32Array(shared.buffer, offset, length)
     for (let i = 0, at = start + 4; i < length; i++, at += 2) {
-      out[i] = halfValue((bytes[at] << 8) | bytes[at + 1])
+      halfBits[0] = (bytes[at] << 8) | bytes[at + 1]
+      out[i] = half[0]
       if (!Number.isFinite(out[i])) throw notFinite(out[i], this.name)
     }
     return out

@@ -160,7 +160,7 @@ export function readInt64(view: DataView, at: number): number | bigint {
   return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : view.getBigInt64(at)
 }
 
-function writeFixed(b: Buffer, at: number, kind: ColumnKind, value: any): void {
+export function writeFixed(b: Buffer, at: number, kind: ColumnKind, value: any): void {
   switch (kind) {
     case 'bool':
       b[at] = value ? 1 : 0

@@ -10,8 +10,8 @@ import type { ByteWriter } from '../../encoding/index.ts'
 import type { Type, Value } from '../types/type.ts'
 
 const mark = 0xfe
-const headerBytes = 3
-const nullLength = 0xffff
+export const firstCell = 3
+export const nullLength = 0xffff
 
 export function hasIncluded(bytes: Uint8Array, valueStart: number): boolean {
   return bytes[valueStart] === mark
@@ -20,7 +20,7 @@ export function hasIncluded(bytes: Uint8Array, valueStart: number): boolean {
 /** Returns the position of the row key suffix in an index entry's value. */
 export function suffixStart(bytes: Uint8Array, valueStart: number): number {
   if (bytes[valueStart] !== mark) return valueStart
-  return valueStart + headerBytes + ((bytes[valueStart + 1] << 8) | bytes[valueStart + 2])
+  return valueStart + firstCell + ((bytes[valueStart + 1] << 8) | bytes[valueStart + 2])
 }
 
 /** Writes the part before the suffix into an empty writer. @param columns attribute numbers */
@@ -51,20 +51,4 @@ export function writeIncluded(
 function setLength({ buffer, length }: ByteWriter, at: number): void {
   buffer[at] = (length - at - 2) >>> 8
   buffer[at + 1] = length - at - 2
-}
-
-/** Decodes the cells into their registers. It skips those whose register is -1. */
-export function readIncluded(
-  cells: readonly { readonly type: Type; readonly register: number }[],
-  r: Value[],
-  bytes: Uint8Array,
-  valueStart: number,
-): void {
-  for (let i = 0, at = valueStart + headerBytes; i < cells.length; i++) {
-    const { type, register } = cells[i]
-    const length = (bytes[at] << 8) | bytes[at + 1]
-    at += 2
-    if (register >= 0) r[register] = length === nullLength ? null : type.decode(bytes, at, at + length)
-    if (length !== nullLength) at += length
-  }
 }

@@ -85,11 +85,6 @@ export abstract class BatchedScan extends TableScan {
     this.batch = this.#positions = this.#untested = this.#outer = undefined
   }
 
-  /** Whether `fill` brings rows, and not the entries of an index. */
-  protected get fillsRows(): boolean {
-    return true
-  }
-
   /** Makes these registers columns of the scan's batches, with the values of the row that `outerRowOf` names. */
   protected setOuter(rows: Batch, registers: readonly number[]): void {
     this.#outer = rows
@@ -211,7 +206,7 @@ export abstract class BatchedScan extends TableScan {
     if (this.#rest === 0) {
       const step = this.fill(x, true)
       if (step !== ROW) return step
-      const batch = this.fillsRows ? this.options.batch : undefined
+      const { batch } = this.options
       // Without a filter, tuples are decoded faster row by row.
       if (batch !== undefined && this.count >= knobs.minVectorEntries)
         this.selects ||= !batch.isEmpty || (!this.hasRowColumns && this.entries.slabs.some(hasColumns))

@@ -1,5 +1,6 @@
 /**
- * Columns out of index entries, for queries that ask for no others: the row itself need not be fetched.
+ * Index-only scans: turns an index entry into a row tuple that has the columns in use, so the row itself is not fetched.
+ * The tuple's other columns are NULL.
  *
  *   key     storage id │ marker, column │ marker, column │ …        value   marker, column │ …
  *                        the index's columns                                the row's key
@@ -10,6 +11,7 @@
  * columns of variable length.
  */
 
+import { ByteWriter, type RowLayout, type Words, writeFixed } from '../../../encoding/index.ts'
 import {
   boolOid,
   dateOid,
@@ -24,8 +26,8 @@ import {
   uuidOid,
   varcharOid,
 } from '../../types/oids.ts'
-import type { Type, Value } from '../../types/type.ts'
-import { hasIncluded, readIncluded, suffixStart } from '../included-columns.ts'
+import type { Type } from '../../types/type.ts'
+import { firstCell, hasIncluded, nullLength, suffixStart } from '../included-columns.ts'
 import { type IndexAccess, type KeyColumn, present, type TableAccess } from '../tables.ts'
 
 /** How a type's key bytes differ from its binary form: the sign bit is flipped, a NUL follows, not at all. */
@@ -47,92 +49,127 @@ const forms = new Map<number, 'signed' | 'ended' | 'same'>([
 interface Part {
   readonly type: Type
   readonly form: 'signed' | 'ended' | 'same' | undefined
-  /** -1: it is passed over. */
-  readonly register: number
+  /** In the table's current layout, or -1 if the column is skipped. */
+  readonly position: number
   /** Inverts the bytes of a descending column. */
   readonly mask: number
+  /** The bytes of a variable-width value in the current entry. */
+  start: number
+  end: number
 }
 
-const scratch = new Uint8Array(8)
-
 export class EntryReader {
+  readonly #layout: RowLayout
   readonly #key: readonly Part[]
   readonly #value: readonly Part[]
   /** Empty unless an INCLUDE column is read. */
   readonly #included: readonly Part[]
+  /** The variable-width columns in use, in the layout's order. */
+  readonly #variable: readonly Part[]
+  /** A tuple of NULLs. */
+  #nulls: ByteWriter | undefined
 
-  private constructor(key: readonly Part[], value: readonly Part[], included: readonly Part[]) {
-    this.#included = included
+  private constructor(layout: RowLayout, key: readonly Part[], value: readonly Part[], included: readonly Part[]) {
+    this.#layout = layout
     this.#key = key
     this.#value = value
+    this.#included = included
+    this.#variable = [...key, ...value, ...included]
+      .filter(({ position }) => position >= 0 && layout.kinds[position] === 'bytes')
+      .sort((a, b) => a.position - b.position)
   }
 
-  /** @returns undefined when entries do not give all of the columns that have a register. */
-  static make(
-    access: TableAccess,
-    index: IndexAccess,
-    registers: ReadonlyMap<number, number>,
-  ): EntryReader | undefined {
+  /** Returns undefined unless the entries hold all these columns. Pseudo columns are ignored. */
+  static make(access: TableAccess, index: IndexAccess, wanted: Iterable<number>): EntryReader | undefined {
     if (!index.ordered) return undefined
-    const missing = new Map([...registers].filter(([column]) => column > 0))
+    const missing = new Set([...wanted].filter((column) => column > 0))
+    const take = (column: number): number => (missing.delete(column) ? access.positions[column - 1] : -1)
     const parts = (columns: readonly KeyColumn[], numbers: readonly number[]): Part[] => {
       const out: Part[] = []
-      let last = 0
-      for (let i = 0; i < columns.length; i++) {
-        const { type, descending } = columns[i]
+      for (const [i, { type, descending }] of columns.entries()) {
         const form = type.fold === undefined ? forms.get(type.oid) : undefined
         // The end of an inverted value is known only from its type's length.
         if (descending && form !== 'signed') break
-        const register = form === undefined ? -1 : (missing.get(numbers[i]) ?? -1)
-        if (register >= 0) {
-          missing.delete(numbers[i])
-          last = i + 1
-        }
-        out.push({ type, form, register, mask: descending ? 0xff : 0 })
+        out.push({ type, form, position: form ? take(numbers[i]) : -1, mask: descending ? 0xff : 0, start: 0, end: 0 })
       }
-      return out.slice(0, last)
+      return out.slice(0, out.findLastIndex(({ position }) => position >= 0) + 1)
     }
     const key = parts(
       index.codec.columns,
       index.info.columns.map((c) => (c.pivots === undefined ? c.column : 0)),
     )
     const value = parts(access.key.columns, access.keyColumns)
-    const included = (missing.size === 0 ? [] : index.info.include).map((column): Part => {
-      const register = missing.get(column) ?? -1
-      missing.delete(column)
-      return { type: access.types[column - 1], form: undefined, register, mask: 0 }
-    })
-    return missing.size > 0 ? undefined : new EntryReader(key, value, included)
+    const included = (missing.size === 0 ? [] : index.info.include).map(
+      (n): Part => ({ type: access.types[n - 1], form: undefined, position: take(n), mask: 0, start: 0, end: 0 }),
+    )
+    return missing.size > 0 ? undefined : new EntryReader(access.current, key, value, included)
   }
 
-  /** Returns false if the entry lacks its INCLUDE columns. `key` and `value` are positions in their arrays. */
-  read(r: Value[], keyBytes: Uint8Array, key: number, valueBytes: Uint8Array, value: number): boolean {
-    if (this.#included.length > 0) {
-      if (!hasIncluded(valueBytes, value)) return false
-      readIncluded(this.#included, r, valueBytes, value)
+  /** Whether the entry whose value begins at `value` has the INCLUDE columns in use. */
+  covers(bytes: Uint8Array, value: number): boolean {
+    return this.#included.length === 0 || hasIncluded(bytes, value)
+  }
+
+  /** Appends the tuple of an entry that it covers. `key` and `value` are positions in their arrays. */
+  writeTuple(keys: Uint8Array, key: number, values: Words, value: number, out: ByteWriter): void {
+    const layout = this.#layout
+    const tuple = out.length
+    if (this.#nulls === undefined) layout.write([], (this.#nulls = new ByteWriter(layout.variableStart + 8)))
+    out.words(this.#nulls.slab, 0, layout.variableStart)
+    this.#readKey(this.#key, keys, key + 4, out.buffer, tuple)
+    this.#readKey(this.#value, values.bytes, suffixStart(values.bytes, value), out.buffer, tuple)
+    this.#readIncluded(values, value + firstCell, out.buffer, tuple)
+    const variable = this.#variable
+    for (let i = 0, base = out.length; i < variable.length; i++) {
+      const part = variable[i]
+      const endAt = tuple + layout.endsStart + 4 * layout.offsets[part.position]
+      if (layout.offsets[part.position] > 0) out.u32At(endAt - 4, out.length - base)
+      out.range(this.#key.includes(part) ? keys : values.bytes, part.start, part.end)
+      out.u32At(endAt, out.length - base)
     }
-    if (this.#key.length > 0) readParts(this.#key, r, keyBytes, key + 4)
-    if (this.#value.length > 0) readParts(this.#value, r, valueBytes, suffixStart(valueBytes, value))
-    return true
+  }
+
+  /** Copies the fixed-width columns of a key to the tuple, and locates the others. */
+  #readKey(parts: readonly Part[], bytes: Uint8Array, start: number, to: Buffer, tuple: number): void {
+    const { kinds, offsets } = this.#layout
+    for (let i = 0, at = start; i < parts.length; i++) {
+      const part = parts[i]
+      const { type, form, position, mask } = part
+      part.start = part.end = 0
+      if (bytes[at++] !== present) continue
+      const from = at
+      at = type.skipKey(bytes, from)
+      if (position < 0) continue
+      setNotNull(to, tuple, position)
+      if (kinds[position] === 'bytes') {
+        part.start = from
+        part.end = form === 'ended' ? at - 1 : at
+        continue
+      }
+      const field = tuple + offsets[position]
+      for (let k = from; k < at; k++) to[field + k - from] = bytes[k] ^ mask
+      if (form === 'signed') to[field] ^= 0x80
+    }
+  }
+
+  /** The same for the INCLUDE columns. */
+  #readIncluded({ bytes, view }: Words, start: number, to: Buffer, tuple: number): void {
+    const { kinds, offsets } = this.#layout
+    const parts = this.#included
+    for (let i = 0, at = start; i < parts.length; i++) {
+      const part = parts[i]
+      const { type, position } = part
+      const length = view.getUint16(at)
+      part.start = at + 2
+      part.end = at = part.start + (length === nullLength ? 0 : length)
+      if (position < 0 || length === nullLength) continue
+      setNotNull(to, tuple, position)
+      if (kinds[position] !== 'bytes')
+        writeFixed(to, tuple + offsets[position], kinds[position], type.decode(bytes, part.start, part.end))
+    }
   }
 }
 
-function readParts(parts: readonly Part[], r: Value[], bytes: Uint8Array, start: number): void {
-  let at = start
-  for (let i = 0; i < parts.length; i++) {
-    const { type, form, register, mask } = parts[i]
-    if (bytes[at++] !== present) {
-      if (register >= 0) r[register] = null
-      continue
-    }
-    const end = type.skipKey(bytes, at)
-    if (register >= 0) {
-      if (form === 'signed') {
-        for (let k = at; k < end; k++) scratch[k - at] = bytes[k] ^ mask
-        scratch[0] ^= 0x80
-        r[register] = type.decode(scratch, 0, end - at)
-      } else r[register] = type.decode(bytes, at, form === 'ended' ? end - 1 : end)
-    }
-    at = end
-  }
+function setNotNull(bytes: Uint8Array, tuple: number, position: number): void {
+  bytes[tuple + 2 + (position >> 3)] &= ~(1 << (position & 7))
 }

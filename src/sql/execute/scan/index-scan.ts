@@ -4,6 +4,7 @@
  */
 
 import { compareBytes, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
 import { rowKey } from '../../bind/scope.ts'
 import type { Execution, NodeDescription } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
@@ -32,6 +33,7 @@ export interface IndexScanOptions extends ScanOptions {
 }
 
 const noSpans: readonly KeySpan[] = []
+const coveredRow = new ByteWriter(256)
 
 export class IndexScan extends BatchedScan {
   declare readonly options: IndexScanOptions
@@ -60,7 +62,7 @@ export class IndexScan extends BatchedScan {
   }
 
   /** Known once the plan is made: which columns are read is known then. */
-  get #reader(): EntryReader | null {
+  get entryReader(): EntryReader | null {
     if (this.#entryReader === undefined) {
       const { access, index, registers, unique } = this.options
       const readsRow =
@@ -69,7 +71,7 @@ export class IndexScan extends BatchedScan {
       this.#entryReader =
         !knobs.indexOnlyScans || index === undefined || (unique && index.info.include.length === 0) || readsRow
           ? null
-          : (EntryReader.make(access, index, registers) ?? null)
+          : (EntryReader.make(access, index, registers.keys()) ?? null)
       if (this.#entryReader !== null) probe('indexOnlyScans')
     }
     return this.#entryReader
@@ -77,13 +79,13 @@ export class IndexScan extends BatchedScan {
 
   override get hasBatches(): boolean {
     if (!super.hasBatches || this.lockMode >= 0) return false
-    return this.options.index === undefined || (this.needed !== undefined && this.#reader === null)
+    return this.options.index === undefined || this.needed !== undefined
   }
 
   /** Whether `lookUp` works, once the scan has been vectorized. Known once the plan is made. */
   get takesOuterBatches(): boolean {
     const { range, merges } = this.options
-    return this.#reader === null && range.list < 0 && range.spans === undefined && !merges
+    return range.list < 0 && range.spans === undefined && !merges
   }
 
   open(x: Execution): void {
@@ -152,7 +154,6 @@ export class IndexScan extends BatchedScan {
     if (this.#spans === undefined) this.#bind(x)
     if (this.selects) return this.nextSelected(x)
     const { filter, filterSuspends, unique } = this.options
-    const reader = this.#reader
     for (const isPointwise = unique && !this.hasBatches; ; ) {
       if (!this.held) {
         if (!isPointwise && this.at >= this.count) {
@@ -160,10 +161,10 @@ export class IndexScan extends BatchedScan {
           if (step !== ROW) return step
           if (this.selects) return this.nextSelected(x)
         }
-        const step = isPointwise ? this.#nextUnique(x) : reader === null ? ROW : this.#readEntry(x, reader)
-        if (step === END && !isPointwise) continue
-        if (step !== ROW) return step
-        if (!isPointwise && reader === null) this.loadToTest(x, this.at++)
+        if (isPointwise) {
+          const step = this.#nextUnique(x)
+          if (step !== ROW) return step
+        } else this.loadToTest(x, this.at++)
       }
       if (filter === undefined) return ROW
       this.held = filterSuspends
@@ -212,7 +213,10 @@ export class IndexScan extends BatchedScan {
           continue
         }
         const { found } = x.tx
-        if (this.#reader?.read(x.r, this.#pending, 0, found.slab.bytes, found.valueStart)) {
+        if (this.entryReader?.covers(found.slab.bytes, found.valueStart)) {
+          coveredRow.reset()
+          this.entryReader.writeTuple(this.#pending, 0, found.slab, found.valueStart, coveredRow)
+          this.decoder!.read(x.r, coveredRow.slab, 0)
           this.#pending = undefined
           return ROW
         }
@@ -226,32 +230,12 @@ export class IndexScan extends BatchedScan {
     }
   }
 
-  /** Loads a row from its index entry. Returns END if it had to be fetched, and does not exist. */
-  #readEntry(x: Execution, reader: EntryReader): Step {
-    const { slabs, slab, keyStart, valueStart, valueEnd } = this.entries
-    const i = this.at
-    const { bytes } = slabs[slab[i]]
-    let step: Step = ROW
-    if (!reader.read(x.r, bytes, keyStart[i], bytes, valueStart[i])) {
-      const keyOf = (k: number): Uint8Array => this.#rowKeyOf(slabs[slab[k]].bytes, valueStart[k], valueEnd[k])
-      if (x.tx.want(keyOf(i))) for (let k = i + 1; k < this.entries.count; k++) x.tx.want(keyOf(k))
-      step = this.fetchRow(x, keyOf(i))
-    } else if (this.wantsPseudo) x.r[this.keyRegister()] = this.#rowKeyOf(bytes, valueStart[i], valueEnd[i])
-    if (step !== WAIT) this.at++
-    return step
-  }
-
   protected override skipUnread(rows: number): number {
     return this.#cursor instanceof LookupCursor && !this.options.unique ? this.#cursor.skip(rows) : 0
   }
 
-  protected override get fillsRows(): boolean {
-    return this.#reader === null
-  }
-
-  /** Brings the next rows, or the index's entries if they hold all that is asked for. */
   fill(x: Execution, acceptsColumns = false): Step {
-    return this.#fill(x, this.fillsRows, acceptsColumns)
+    return this.#fill(x, true, acceptsColumns)
   }
 
   /** Brings the next entries of a secondary index. */
@@ -299,12 +283,11 @@ export class IndexScan extends BatchedScan {
     const name = index?.descriptor.name ?? access.primary?.descriptor.name ?? access.descriptor.name
     const details: [string, string][] = range.text === undefined ? [] : [['Index Cond', range.text]]
     details.push(...this.details())
-    const type = this.#reader === null ? 'Index Scan' : 'Index Only Scan'
+    const type = this.entryReader === null ? 'Index Scan' : 'Index Only Scan'
     return {
       name: `${type}${reverse ? ' Backward' : ''}`,
       index: name,
       ...this.label,
-      isVectorized: this.label.isVectorized && this.fillsRows,
       details,
       properties: { 'Node Type': type, 'Scan Direction': reverse ? 'Backward' : 'Forward' },
     }

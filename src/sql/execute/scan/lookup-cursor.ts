@@ -6,6 +6,7 @@ import { END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/in
 import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
+import type { EntryReader } from './entry-reader.ts'
 import type { IndexScanOptions } from './index-scan.ts'
 import type { KeySpan } from './key-ranges.ts'
 import { MergingCursor } from './merging-cursor.ts'
@@ -17,6 +18,8 @@ export type ScanCursor = Omit<EngineCursor, 'seek'>
 interface Scan {
   readonly options: IndexScanOptions
   readonly rowGoal: number
+  /** Set for an index-only scan. */
+  readonly entryReader: EntryReader | null
 }
 
 export class SpanCursor implements ScanCursor {
@@ -197,10 +200,13 @@ export class LookupCursor extends SpanCursor {
   #addEntries(limit: number, room: number): Step {
     const step = this.nextEntries(Math.min(limit, room), limit, false)
     if (step !== ROW) return step
-    const { slabs, slab, valueStart, valueEnd, count } = this.batch
+    const { slabs, slab, keyStart, valueStart, valueEnd, timestamps, count } = this.batch
+    const [fetch, reader] = [this.#fetch!, this.scan.entryReader]
     for (let i = 0; i < count; i++) {
-      const { bytes } = slabs[slab[i]]
-      this.#fetch!.add(bytes, suffixStart(bytes, valueStart[i]), valueEnd[i], this.at - 1)
+      const entries = slabs[slab[i]]
+      const { bytes } = entries
+      fetch.add(bytes, suffixStart(bytes, valueStart[i]), valueEnd[i], this.at - 1)
+      if (reader !== null) fetch.cover(reader, bytes, keyStart[i], entries, valueStart[i], timestamps[i])
     }
     return ROW
   }
@@ -218,8 +224,10 @@ export class LookupCursor extends SpanCursor {
         x.blocker = x.tx.blocker
         return WAIT
       }
-      const { slab, valueStart, valueEnd } = x.tx.found
+      const { slab, valueStart, valueEnd, timestamp } = x.tx.found
+      const reader = this.scan.entryReader
       if (step === ROW) this.#fetch!.add(slab.bytes, suffixStart(slab.bytes, valueStart), valueEnd, at)
+      if (step === ROW && reader !== null) this.#fetch!.cover(reader, key, 0, slab, valueStart, timestamp)
     }
     this.at++
     return ROW
@@ -232,7 +240,7 @@ export class LookupCursor extends SpanCursor {
     this.#blocksRead = blocksRead
     if (this.#sortedKeys > 0) this.#sortedKeys = Math.min(knobs.maxSortedFetchRows, 4 * this.#sortedKeys)
     else if (misses >= knobs.minSortedFetchMisses && 4 * keys >= knobs.maxIndexScanEntries && !this.isRemote) {
-      if (!knobs.sortedFetch || this.scan.rowGoal < 2 * knobs.firstSortedFetchRows) return
+      if (!knobs.sortedFetch || this.scan.entryReader !== null || this.scan.rowGoal < 2 * knobs.firstSortedFetchRows) return
       probe('sortedFetch')
       this.#sortedKeys = knobs.firstSortedFetchRows
     }

@@ -1,7 +1,8 @@
 /**
  * Turns a list of row keys into batches of rows, in the order of the list. A row of a column block comes by position, so its
- * columns are read later, and only those in use. There are three ways to the rows:
+ * columns are read later, and only those in use. There are four ways to the rows:
  *
+ *   covered  an index entry has the columns in use (entry-reader.ts)
  *   dense    keys that lie in order and close together share one cursor (dense-fetch.ts)
  *   sorted   a long list is first fetched in key order, so that the rows of one block cost one cache miss between them
  *   single   a point read for each key
@@ -13,21 +14,12 @@ import { MergedBatch } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { workOf } from '../work.ts'
 import { DenseFetch } from './dense-fetch.ts'
+import type { EntryReader } from './entry-reader.ts'
 
 const absent = -1
 const unfetched = -2
 /** Estimate: the buffers of a longer list are not worth keeping. */
 const maxPooledBytes = 256 * 1024
-
-/** The rows of a sorted fetch, by key number. Each tuple follows its key. */
-interface Copies {
-  readonly order: Int32Array
-  readonly rows: ByteWriter
-  readonly starts: Int32Array
-  readonly ends: Int32Array
-  readonly timestamps: Float64Array
-  fetched: number
-}
 
 const pool: RowFetch[] = []
 
@@ -48,7 +40,15 @@ export class RowFetch {
   #reusedKey: Uint8Array | undefined = undefined
   /** Null if the list is not dense, and undefined until its first row is fetched. */
   #dense: DenseFetch | null | undefined = undefined
-  #copies: Copies | undefined = undefined
+  /** The covered rows and those of a sorted fetch. Each tuple follows its key. */
+  readonly #copies = new ByteWriter(1024)
+  /** By key number: the bounds of its copy, which begin with `absent` or `unfetched` if it has none, and its timestamp. */
+  readonly #copyStarts: number[] = []
+  readonly #copyEnds: number[] = []
+  readonly #timestamps: number[] = []
+  /** For a sorted fetch: the keys' records in order, and how many of them are done. */
+  #order: Int32Array | undefined = undefined
+  #sorted = 0
 
   static take(storage: number): RowFetch {
     const fetch = pool.pop() ?? new RowFetch()
@@ -59,15 +59,16 @@ export class RowFetch {
   release(): void {
     this.clear()
     this.startBatch()
-    const bytes = this.#keys.buffer.length + this.#tuples.buffer.length
+    const bytes = this.#keys.buffer.length + this.#tuples.buffer.length + this.#copies.buffer.length
     if (pool.length < knobs.maxPooledBatches && bytes <= maxPooledBytes) pool.push(this)
   }
 
   /** Empties the list. */
   clear(): void {
     this.#dense?.cursor.close()
-    this.#dense = this.#copies = undefined
-    this.count = this.at = 0
+    this.#dense = this.#order = undefined
+    this.count = this.at = this.#sorted = 0
+    this.#copies.reset()
     this.#keys.reset()
   }
 
@@ -91,10 +92,23 @@ export class RowFetch {
     view.setUint32(at + 6, this.count)
     view.setUint32((at += recordHeader), this.#storage)
     this.#keyStarts[this.count] = at
+    this.#copyStarts[this.count] = unfetched
     this.#keyTags[this.count++] = tag
     at += 4
     for (let i = start; i < end; i++) to[at++] = bytes[i]
     keys.length = at
+  }
+
+  /** Takes the row of the last key from its index entry, if that covers it. */
+  cover(reader: EntryReader, keys: Uint8Array, key: number, values: Slab, value: number, timestamp: number): void {
+    if (!reader.covers(values.bytes, value)) return
+    const i = this.count - 1
+    const copies = this.#copies
+    this.#copyStarts[i] = copies.length
+    copies.words(this.#keys.slab, this.#keyStarts[i], this.#keys.length)
+    reader.writeTuple(keys, key, values, value, copies)
+    this.#copyEnds[i] = copies.length
+    this.#timestamps[i] = timestamp
   }
 
   /** Adds the rows of a cursor to the batch. They outlast the cursor, but not its next wait. */
@@ -135,26 +149,20 @@ export class RowFetch {
     const { count } = this
     const { view } = this.#keys.slab
     this.#dense = null
-    const copies = (this.#copies ??= {
-      order: sortedOffsets(view, this.#keys.length, count),
-      rows: new ByteWriter(1 << 16),
-      starts: new Int32Array(count).fill(unfetched),
-      ends: new Int32Array(count),
-      timestamps: new Float64Array(count),
-      fetched: 0,
-    })
-    for (const { tx } = x, { rows } = copies; copies.fetched < count && rows.length < maxBytes; copies.fetched++) {
+    const order = (this.#order ??= sortedOffsets(view, this.#keys.length, count))
+    for (const { tx } = x, copies = this.#copies; this.#sorted < count && copies.length < maxBytes; this.#sorted++) {
+      const i = view.getUint32(order[this.#sorted] + 6)
+      if (this.#copyStarts[i] !== unfetched) continue
       if (x.tick()) return YIELD
-      const i = view.getUint32(copies.order[copies.fetched] + 6)
       const key = this.#key(i, true)
       const step = tx.get(key)
       if (step === WAIT) return this.#wait(x)
-      copies.starts[i] = step === END ? absent : rows.length
+      this.#copyStarts[i] = step === END ? absent : copies.length
       if (step === END) continue
-      rows.raw(key)
-      rows.words(tx.found.slab, tx.found.valueStart, tx.found.valueEnd)
-      copies.ends[i] = rows.length
-      copies.timestamps[i] = tx.found.timestamp
+      copies.raw(key)
+      copies.words(tx.found.slab, tx.found.valueStart, tx.found.valueEnd)
+      this.#copyEnds[i] = copies.length
+      this.#timestamps[i] = tx.found.timestamp
     }
     return ROW
   }
@@ -168,10 +176,6 @@ export class RowFetch {
     const { reads } = tx.store.engine
     // The batch holds on to its blocks, also if the cache drops them.
     const lastRead = (reads?.blocksRead ?? 0) + knobs.maxFetchedBlocks
-    if (this.#dense === undefined)
-      this.#dense = (isRemote ? undefined : DenseFetch.open(x, this.#keys.slab, this.#keyStarts, this.count)) ?? null
-    const dense = this.#dense
-    const copies = this.#copies
     const { batch, tags } = this
     const keys = this.#keys.slab
     for (const end = Math.min(this.count, this.at + most); this.at < end && !this.isFull; this.at++) {
@@ -179,12 +183,13 @@ export class RowFetch {
       const start = this.#keyStarts[i]
       const length = this.#keyLength(i)
       tags[batch.count] = this.#keyTags[i]
-      if (copies !== undefined && copies.starts[i] !== unfetched) {
-        const first = copies.starts[i]
-        if (first !== absent)
-          batch.add(copies.rows.slab, first, first + length, first + length, copies.ends[i], copies.timestamps[i])
-        continue
-      }
+      const copy = this.#copyStarts[i]
+      if (copy >= 0)
+        batch.add(this.#copies.slab, copy, copy + length, copy + length, this.#copyEnds[i], this.#timestamps[i])
+      if (copy !== unfetched) continue
+      if (this.#dense === undefined)
+        this.#dense = (isRemote ? undefined : DenseFetch.open(x, keys, this.#keyStarts, this.count)) ?? null
+      const dense = this.#dense
       let step = dense === null ? END : dense.find(x, batch, start, length, this.count - i, acceptsColumns)
       if (step === ROW) continue
       if (step !== END) return step === WAIT ? WAIT : ROW
@@ -192,7 +197,7 @@ export class RowFetch {
       const key = this.#key(i, isKept)
       if (isRemote && tx.want(key)) {
         if (batch.count > 0) return ROW
-        for (let k = i + 1; k < this.count; k++) tx.want(this.#key(k, true))
+        for (let k = i + 1; k < this.count; k++) if (this.#copyStarts[k] === unfetched) tx.want(this.#key(k, true))
       }
       found.acceptsColumns = acceptsColumns
       try {

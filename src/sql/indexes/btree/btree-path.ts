@@ -206,7 +206,7 @@ function isCovering({ rel: { scope, entry }, access }: IndexRequest, index: Inde
     return false
   const columns = [...(columnsRead(query)[entry] ?? [0])]
   if (columns.some((column) => column <= 0) || access.descriptor.rowSecurity) return false
-  return EntryReader.make(access, index, new Map(columns.map((column) => [column, 0]))) !== undefined
+  return EntryReader.make(access, index, columns) !== undefined
 }
 
 /** Whether a page may come from a merge of the list's ranges, instead of a sort of all their rows. */

@@ -27,8 +27,8 @@ export const formats = {
   /** The set of files in a directory. storage/data-directory.ts migrates it. */
   directory: { title: 'data directory', current: 4, oldest: 3, media: ['disk'] },
   commitLog: { title: 'commit log', current: 3, oldest: 3, media: ['disk'] },
-  /** Version 5 adds columnar blocks of time series, 6 blocks with one timestamp, and 7 column blocks. An SSTable without any is written as version 4. */
-  sstable: { title: 'SSTable', current: 7, oldest: 3, media: ['disk'] },
+  /** Version 5 adds columnar blocks of time series, 6 blocks with one timestamp, 7 column blocks, and 8 heaps apart from their blocks. An SSTable without any is written as version 4. */
+  sstable: { title: 'SSTable', current: 8, oldest: 3, media: ['disk'] },
   /** The blocks of a bulk load, in the parts and chunks of a large commit. Version 2 adds column blocks. */
   tableSegment: { title: 'SSTable segment', current: 2, oldest: 1, media: ['disk', 'peer'] },
   manifest: { title: 'manifest', current: 3, oldest: 3, media: ['disk'] },

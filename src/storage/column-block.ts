@@ -1,6 +1,9 @@
 /** Column blocks as scans read them. Values are addressable by position, and the arrays are views of the cached block. */
 import type { Slab } from './engine.ts'
 
+/** By layout id: the positions of the columns that a scan reads. */
+export type ColumnsRead = readonly (readonly number[] | undefined)[]
+
 /** Row tuples of one layout, stored by column. None of them has an out-of-line value. */
 export interface ColumnBlock {
   readonly layout: number

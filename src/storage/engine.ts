@@ -15,7 +15,7 @@
 import type { DbError, Step, Timestamp } from '../base/index.ts'
 import type { ColumnKind } from '../encoding/index.ts'
 import type { Codec } from './codec-names.ts'
-import type { ColumnBlock } from './column-block.ts'
+import type { ColumnBlock, ColumnsRead } from './column-block.ts'
 import type { EngineView, SharedCache, ViewSubscription } from './engine-view.ts'
 import type { Resealable } from './resealable.ts'
 
@@ -94,8 +94,9 @@ export interface EngineCursor {
   /**
    * Fills `batch` with the next up to `limit` (default 1,024) entries: ROW (count > 0), END or WAIT.
    * @param acceptsColumns the entries of column blocks come by position, in slabs with `columns`, instead of as rebuilt tuples
+   * @param columns promises that this call and all later ones accept columns, and that the caller reads no others and no `tuple`
    */
-  next(limit?: number, acceptsColumns?: boolean): Step
+  next(limit?: number, acceptsColumns?: boolean, columns?: ColumnsRead): Step
   /** Continues at the first entry ≥ key (reverse: < key), inside the span. */
   seek(key: Uint8Array): void
   ready(): Promise<void>

@@ -15,10 +15,11 @@ import { checkFormat, logDirectory, storeDirectory } from './data-directory.ts'
 import { readKeyring } from './encryption/open-keyring.ts'
 import type { EngineName } from './engine-names.ts'
 import { compareKeys } from './key-order.ts'
-import { type Codec, codecOfByte, decodeSection, tableCorrupted } from './lsm/codec.ts'
+import { type Codec, tableCorrupted } from './lsm/codec.ts'
 import { foldEdits, readManifest, type TableChange } from './lsm/manifest.ts'
 import { BlockCache } from './lsm/sstable/block-cache.ts'
 import { openDecoded } from './lsm/sstable/open-block.ts'
+import { codecOfBlock, decodeBlock } from './lsm/sstable/stored-blocks.ts'
 import { openTable, type TableFile } from './lsm/sstable/table-file.ts'
 import { TableStorage } from './lsm/sstable/table-storage.ts'
 
@@ -174,13 +175,13 @@ async function collecting<T>(problems: StorageProblem[], look: () => Promise<T>)
 async function verifyTable(file: TableFile): Promise<CodecCounts> {
   const { index } = file
   const counts: CodecCounts = {}
-  const image = await file.image()
+  const blocks = await file.readStored(0, index.count)
   let lastKey: Uint8Array | undefined
   let lastTimestamp = 0
   for (let block = 0; block < index.count; block++) {
-    const stored = image.subarray(index.offset[block], index.offset[block] + index.stored[block])
-    const run = openDecoded(decodeSection(stored, 0, file.path, file.number, index.offset[block]))
-    counts[codecOfByte(stored[4])] = (counts[codecOfByte(stored[4])] ?? 0) + 1
+    const run = openDecoded(decodeBlock(blocks, block))
+    const codec = codecOfBlock(blocks, block)
+    counts[codec] = (counts[codec] ?? 0) + 1
     for (let i = 0; i < run.count; i++) {
       const key = run.bytes.subarray(run.start[i], run.start[i] + run.keyLength(i))
       const order = lastKey === undefined ? -1 : compareKeys(lastKey, key)

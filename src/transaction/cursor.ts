@@ -6,7 +6,14 @@
  * Scans of untouched spans use the engine's cursor as it is.
  */
 import { END, ROW, type Step, storageOfKey, WAIT } from '../base/index.ts'
-import { type EngineCursor, type EntryBatch, rebuildEntry, type Slab, type Span } from '../storage/index.ts'
+import {
+  type ColumnsRead,
+  type EngineCursor,
+  type EntryBatch,
+  rebuildEntry,
+  type Slab,
+  type Span,
+} from '../storage/index.ts'
 import { compareRanges } from './buffer/key-table.ts'
 import type { Overlay } from './buffer/overlay.ts'
 import { OwnWrites } from './buffer/own-writes.ts'
@@ -135,7 +142,7 @@ class MergedCursor implements EngineCursor {
     this.#direction = reverse ? -1 : 1
   }
 
-  next(limit = capacity, acceptsColumns = false): Step {
+  next(limit = capacity, acceptsColumns = false, columns?: ColumnsRead): Step {
     const out = this.batch
     out.reset()
     const most = Math.min(limit, capacity)
@@ -147,7 +154,7 @@ class MergedCursor implements EngineCursor {
         if (out.count > 0) return ROW
         out.reset()
         this.#blocker = this.#engine
-        const step = this.#engine.next(Math.max(most, this.#engineLimit), acceptsColumns)
+        const step = this.#engine.next(Math.max(most, this.#engineLimit), acceptsColumns, columns)
         this.#engineHasColumns = acceptsColumns
         if (step === WAIT) return WAIT
         this.#engineLimit = Math.min(capacity, 8 * this.#engineLimit)

@@ -8,8 +8,10 @@ import { changes, loadRows, tables } from './column-blocks-rows.ts'
 
 const names = ['plain', 'named', 'series', 'loaded']
 
-for (const name of fixtureNames('column-blocks'))
-  test(`${name}: column blocks hold the rows that were written`, async () => {
+const fixtures = ['column-blocks', 'column-heaps'].flatMap((kind) => fixtureNames(kind).map((name) => [name, kind]))
+
+for (const [name, kind] of fixtures)
+  test(`${name}/${kind}: column blocks hold the rows that were written`, async () => {
     const expected = []
     {
       await using fresh = await simCluster({ nodes: 1, seed: 2 })
@@ -17,7 +19,7 @@ for (const name of fixtureNames('column-blocks'))
       for (const table of names)
         expected.push((await fresh.connect(1).query(`select t::text from ${table} t order by id`)).rows)
     }
-    const onWorld = restoreDisks(loadFixture<Record<string, Files>>(name, 'column-blocks'))
+    const onWorld = restoreDisks(loadFixture<Record<string, Files>>(name, kind))
     await using cluster = await simCluster({ nodes: 1, seed: 2, onWorld })
     for (const [i, table] of names.entries()) {
       assert.deepEqual((await cluster.connect(1).query(`select t::text from ${table} t order by id`)).rows, expected[i])

@@ -1,6 +1,6 @@
 /** Ordinary tables reach column blocks by every way of writing, and read the same from them as from rows. */
 import assert from 'node:assert/strict'
-import { mkdtempDisposable } from 'node:fs/promises'
+import { mkdtempDisposable, open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import pg from 'pg'
@@ -8,6 +8,7 @@ import { END, formats, maxTimestamp, setKnobs, WAIT } from '../../src/base/index
 import { storageSpan } from '../../src/sql/execute/tables.ts'
 import type { EntryBatch, LsmEngine } from '../../src/storage/index.ts'
 import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
+import { TableFile } from '../../src/storage/lsm/sstable/table-file.ts'
 import { startOurs } from '../clients/server.ts'
 import { samples } from './differential/extremes.ts'
 
@@ -124,6 +125,53 @@ test('a scan that bypasses the cache reads large strings from the right blocks',
       assert.deepEqual(counts, [filter === 'true' ? '40000|40000' : '13|13'])
     }
 })
+
+const bodies = `create table t (id int primary key, kind int, body text) with (autovacuum_enabled = false);
+  insert into t select g, g % 7, md5(g::text) || md5(g || 'a') || md5(g || 'b') || md5(g || 'c') from generate_series(1, 60000) g`
+
+test('a scan that bypasses the cache reads the heaps only if it uses a column there', async (t) => {
+  t.mock.getter(BlockCache.prototype, 'budgetBytes', () => 1 << 16)
+  const { sql } = await start(t)
+  await sql(`${bodies}; checkpoint`)
+  const { mock } = t.mock.method(TableFile.prototype, 'readAt')
+  async function bytesPerRow(query: string, expected: string): Promise<number> {
+    mock.resetCalls()
+    assert.deepEqual(await sql(query), [expected])
+    return mock.calls.reduce((sum, call) => sum + call.arguments[1], 0) / 60_000
+  }
+  const whole = await bytesPerRow('select sum(length(body)) from t', '7680000')
+  assert.ok(whole > 100 && whole < 150, `${whole} bytes a row`)
+  const narrow = {
+    'from t': '179997',
+    'from t where id > 7': '179976',
+    'from (select * from t order by id desc) t': '179997',
+  }
+  for (const [rest, sum] of Object.entries(narrow)) {
+    const bytes = await bytesPerRow(`select sum(kind) ${rest}`, sum)
+    assert.ok(bytes < 15, `${rest}: ${bytes} bytes a row`)
+  }
+})
+
+for (const part of ['offset', 'heapOffset'] as const)
+  test(`damage at a column block's ${part} is found by a scan that reads it, and by a scrub`, async (t) => {
+    t.mock.getter(BlockCache.prototype, 'budgetBytes', () => 1 << 16)
+    const { sql, engine } = await start(t)
+    await sql(`${bodies}; checkpoint`)
+    const { mock } = t.mock.method(TableFile.prototype, 'readStored')
+    await sql('select sum(kind) from t')
+    const file = mock.calls.map((call) => call.this as TableFile).findLast(({ index }) => index.count > 20)!
+    await using stored = await open(file.path, 'r+')
+    await stored.write('damage', file.index[part]![20] + 100)
+    await engine.integrity.verify(async () => {})
+    assert.deepEqual([...file.damagedBlocks], [20])
+    file.damagedBlocks.clear()
+    await assert.rejects(sql('select sum(length(body)) from t'), { code: 'XX001' })
+    const [span, ...others] = engine.integrity.damaged()
+    assert.deepEqual([span.path, others], [file.path, []])
+    await engine.integrity.dropDamaged(span)
+    const left = 60_000 - file.index.entries[20] - 1
+    assert.deepEqual(await sql('select count(body), sum(length(body)) from t'), [`${left}|${128 * left}`])
+  })
 
 test('changed rows leave their neighbours in columns, and merge with the writes of the transaction', async (t) => {
   const { sql, byColumn, engine } = await start(t)

@@ -206,7 +206,7 @@ export class BulkLoad {
     const set = new WriteSetBuilder()
     try {
       for (let block = 0; block < table.index.count; block++) {
-        const [run] = table.openUncached(await table.readStored(block, block + 1), block, block + 1, block)
+        const [run] = table.openUncached(await table.readStored(block, block + 1), block, block)
         addEntries(run, set)
       }
     } finally {

@@ -70,11 +70,35 @@ export function tableCorrupted(path: string, offset: number, what: string): DbEr
   return new DbError('data_corrupted', `table corrupted: ${what}`, { detail: `File ${path}, offset ${offset}.` })
 }
 
+/** Returns the offset of a column block's heap if that is worth skipping, and otherwise 0. */
+function largeHeapOffset(block: Uint8Array, rawBytes: number): number {
+  const heapAt = heapOffset(block)
+  return 3 * heapAt <= 2 * rawBytes ? heapAt : 0
+}
+
+/** The contents of a section. */
+export interface Section {
+  /** The codec byte. */
+  readonly codec: number
+  readonly rawBytes: number
+  readonly stored: Uint8Array
+}
+
+/** Divides a block with a large heap into the part before the heap, and the heap. */
+export function splitHeap(block: Section): [head: Section, heap?: Section] {
+  const { codec, rawBytes, stored } = block
+  const heapAt = codecOfByte(codec) === 'none' || codec & heapFlag ? largeHeapOffset(stored, rawBytes) : 0
+  if (heapAt === 0) return [block]
+  return [
+    { codec: codecs.indexOf('none'), rawBytes: heapAt, stored: stored.subarray(0, heapAt) },
+    { codec: codec & ~heapFlag, rawBytes: rawBytes - heapAt, stored: stored.subarray(heapAt) },
+  ]
+}
+
 /** The stored form of a section's raw bytes: the shorter one, when a codec is given. */
 export function encodeStored(raw: Uint8Array, wanted: Codec): { codec: number; stored: Uint8Array } {
-  const heapAt = wanted === 'none' ? 0 : heapOffset(raw)
-  // A scan then skips a large heap, unless it reads a column there.
-  const isSplit = heapAt > 0 && 3 * heapAt <= 2 * raw.length
+  const heapAt = largeHeapOffset(raw, raw.length)
+  const isSplit = heapAt > 0
   const { codec, stored } = compress(isSplit ? raw.subarray(heapAt) : raw, wanted)
   const byte = codecs.indexOf(codec)
   if (!isSplit || codec === 'none') return { codec: byte, stored: isSplit ? raw : stored }
@@ -108,14 +132,22 @@ function checkSection(
   return bytes.subarray(bodyStart(bytes, at), end)
 }
 
-/** Checks and decodes the section of a filter, an index or the properties. */
-export function decodeMetadata(bytes: Uint8Array, at: number, path: string, file: number, offset: number): Uint8Array {
+/** Checks the section of a heap, a filter, an index or the properties, and returns a function that decodes it. */
+export function deferSection(
+  bytes: Uint8Array,
+  at: number,
+  path: string,
+  file: number,
+  offset: number,
+): () => Uint8Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const body = checkSection(bytes, view, at, path, file, offset)
-  const raw = decompress(body, codecOfByte(bytes[at + 4]), view.getUint32(at + 12, true))
-  if (raw.length !== view.getUint32(at + 12, true))
-    throw tableCorrupted(path, offset, 'decoded section has the wrong size')
-  return raw
+  return () => {
+    const raw = decompress(body, codecOfByte(bytes[at + 4]), view.getUint32(at + 12, true))
+    if (raw.length !== view.getUint32(at + 12, true))
+      throw tableCorrupted(path, offset, 'decoded section has the wrong size')
+    return raw
+  }
 }
 
 /** Checks and decodes the section of a block. Uncompressed bytes come as a view. */
@@ -133,11 +165,6 @@ export function decodeSection(bytes: Uint8Array, at: number, path: string, file:
 /** The offset of the block in the section at `at`. */
 function bodyStart(bytes: Uint8Array, at: number): number {
   return at + sectionHeader + ((bytes[at + 5] & timestampFlag) === 0 ? 0 : timestampBytes)
-}
-
-/** Whether the cache would keep a view of the section at `at`, instead of a decompressed or expanded copy. */
-export function isOpenedInPlace(bytes: Uint8Array, at: number): boolean {
-  return codecOfByte(bytes[at + 4]) === 'none' && !isColumnBlock(bytes, bodyStart(bytes, at))
 }
 
 export function decodeStored(body: Uint8Array, codecByte: number, rawBytes: number, timestamp?: number): DecodedBlock {

@@ -4,6 +4,7 @@
  * Not here: merging feeds (source.ts, merge-cursor.ts).
  */
 import type { Step } from '../../base/index.ts'
+import type { ColumnsRead } from '../column-block.ts'
 import type { Run } from './run.ts'
 
 export interface Feed {
@@ -26,6 +27,6 @@ export interface Feed {
   previousVersion?(at: number): Step
   /** Repeats what answered WAIT. */
   again(): Step
-  /** Loads what the last call waits for. */
-  ready(): Promise<void>
+  /** Loads what the last call waits for. See `EngineCursor.next` for `columns`. */
+  ready(columns?: ColumnsRead): Promise<void>
 }

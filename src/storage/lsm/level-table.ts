@@ -53,7 +53,7 @@ export class LevelTable {
     const last = end === undefined ? file.index.count - 1 : this.#blockOf(boundView(end))
     const sum = { bytes: 0, entries: 0 }
     for (let block = this.#blockOf(boundView(start)); block <= last; block++) {
-      sum.bytes += file.index.stored[block]
+      sum.bytes += file.bytesOfBlocks(block, block)
       sum.entries += file.index.entries[block]
     }
     return sum

@@ -9,6 +9,7 @@
  * Not here: visibility within a source (source.ts).
  */
 import { assert, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import type { ColumnsRead } from '../column-block.ts'
 import type { EngineCursor, EntryBatch } from '../engine.ts'
 import { batchCapacity, returnBatch, type SlabBatch, takeBatch } from '../entry-batch.ts'
 import type { MemtableTree } from './memtable/memtable-tree.ts'
@@ -40,6 +41,7 @@ export class MergeCursor implements EngineCursor {
   #position: BoundView | undefined
   /** The key of the last `seek`, borrowed like the bounds. */
   #target: SearchKey | undefined
+  #columns: ColumnsRead | undefined
   #opened = false
   /** A key that is settled while other sources may stand at it: copied, as its source moves on. */
   #settledKey: SearchKey | undefined
@@ -75,11 +77,12 @@ export class MergeCursor implements EngineCursor {
     return this.#batch
   }
 
-  next(limit: number = batchCapacity, acceptsColumns = false): Step {
+  next(limit: number = batchCapacity, acceptsColumns = false, columns?: ColumnsRead): Step {
     const out = this.#batch
     assert(out !== undefined, 'a closed cursor is not read')
     out.clear()
     out.acceptsColumns = acceptsColumns
+    this.#columns = columns
     const most = limit < batchCapacity ? limit : batchCapacity
     if (!this.#opened) this.#open()
     else if (this.#waiting.length > 0) this.#resume()
@@ -108,8 +111,8 @@ export class MergeCursor implements EngineCursor {
 
   async ready(): Promise<void> {
     if (this.#skips.mustYield) await this.#skips.yield()
-    if (this.#waiting.length === 1) await this.#waiting[0].feed.ready()
-    else await Promise.all(this.#waiting.map((source) => source.feed.ready()))
+    if (this.#waiting.length === 1) await this.#waiting[0].feed.ready(this.#columns)
+    else await Promise.all(this.#waiting.map((source) => source.feed.ready(this.#columns)))
   }
 
   close(): void {

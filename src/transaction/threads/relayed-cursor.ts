@@ -6,7 +6,14 @@
  */
 import { END, ROW, type Step, storageOfKey, successor, WAIT } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
-import { compareKeys, type EngineCursor, type EntryBatch, type Span, slabOf } from '../../storage/index.ts'
+import {
+  type ColumnsRead,
+  compareKeys,
+  type EngineCursor,
+  type EntryBatch,
+  type Span,
+  slabOf,
+} from '../../storage/index.ts'
 import { keyText } from '../buffer/key-text.ts'
 import { batchCapacity, MergedBatch } from '../cursor.ts'
 import type { Relay } from './relay.ts'
@@ -56,11 +63,11 @@ export class RelayedCursor implements EngineCursor {
     return this.#direct?.batch ?? (this.#received ??= new MergedBatch())
   }
 
-  next(limit = batchCapacity, acceptsColumns = false): Step {
+  next(limit = batchCapacity, acceptsColumns = false, columns?: ColumnsRead): Step {
     const relay = this.#relay
     for (;;) {
       if (this.#direct !== undefined) {
-        const step = this.#direct.next(limit, acceptsColumns)
+        const step = this.#direct.next(limit, acceptsColumns, columns)
         return step === WAIT ? relay.tx.waitFor(this.#direct) : step
       }
       const rest = this.#rest

@@ -1,7 +1,7 @@
 /** A cursor over a table's rows that puts their out-of-line values back into them, a bounded amount at a time. */
 import { assert, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { copyOf, hasOutOfLine } from '../../../encoding/index.ts'
-import type { EngineCursor, EntryBatch, Slab } from '../../../storage/index.ts'
+import type { ColumnsRead, EngineCursor, EntryBatch, Slab } from '../../../storage/index.ts'
 import { MergedBatch } from '../../../transaction/index.ts'
 import type { LargeValueReader, Waiter } from '../large-values.ts'
 
@@ -56,9 +56,9 @@ export class AssemblingCursor implements EngineCursor {
     this.#count = source.batch.count
   }
 
-  next(limit?: number, acceptsColumns?: boolean): Step {
+  next(limit?: number, acceptsColumns?: boolean, columns?: ColumnsRead): Step {
     if (this.#filling === undefined && this.#at === this.#count) {
-      const step = this.#source.next(limit, acceptsColumns)
+      const step = this.#source.next(limit, acceptsColumns, columns)
       this.#blocker = this.#source
       if (step !== ROW) return step
       this.#at = 0

@@ -48,8 +48,8 @@ export abstract class BatchedScan extends TableScan {
   /** The entry that has only the filter's columns in the registers, or -1. */
   #halfLoaded = -1
 
-  /** Brings the next entries. See `EngineCursor.next` for `acceptsColumns`. */
-  abstract fill(x: Execution, acceptsColumns?: boolean): Step
+  /** Brings the next rows, those of column blocks by position. */
+  abstract fill(x: Execution): Step
 
   /** Puts an entry's row into the registers. */
   load(x: Execution, i: number, decoder = this.decoder!, entries = this.entries): void {
@@ -204,7 +204,7 @@ export abstract class BatchedScan extends TableScan {
   /** Admits as many entries as may pass between two looks at the clock. */
   protected refill(x: Execution): Step {
     if (this.#rest === 0) {
-      const step = this.fill(x, true)
+      const step = this.fill(x)
       if (step !== ROW) return step
       const { batch } = this.options
       // Without a filter, tuples are decoded faster row by row.

@@ -234,16 +234,16 @@ export class IndexScan extends BatchedScan {
     return this.#cursor instanceof LookupCursor && !this.options.unique ? this.#cursor.skip(rows) : 0
   }
 
-  fill(x: Execution, acceptsColumns = false): Step {
-    return this.#fill(x, true, acceptsColumns)
+  fill(x: Execution): Step {
+    return this.#fill(x, true)
   }
 
   /** Brings the next entries of a secondary index. */
   fillEntries(x: Execution): Step {
-    return this.#fill(x, false, false)
+    return this.#fill(x, false)
   }
 
-  #fill(x: Execution, wantsRows: boolean, acceptsColumns: boolean): Step {
+  #fill(x: Execution, wantsRows: boolean): Step {
     if (this.#spans === undefined) this.#bind(x)
     const { index, unique } = this.options
     this.#cursor ??= new (wantsRows && (index !== undefined || unique) ? LookupCursor : SpanCursor)(
@@ -254,7 +254,7 @@ export class IndexScan extends BatchedScan {
     for (;;) {
       if (x.spent) return YIELD
       const cursor: ScanCursor = this.#cursor
-      const step = cursor.next(this.#limit, acceptsColumns && wantsRows)
+      const step = cursor.next(this.#limit, wantsRows)
       if (step === WAIT) x.blocker = cursor
       if (step !== ROW) return step
       if (wantsRows && this.needsLargeValues && !(cursor instanceof AssemblingCursor) && anyOutOfLine(cursor.batch)) {

@@ -3,7 +3,7 @@
  * rows, and fills a batch from as many spans as it takes.
  */
 import { END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
-import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
+import type { ColumnsRead, EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import type { EntryReader } from './entry-reader.ts'
@@ -18,6 +18,7 @@ export type ScanCursor = Omit<EngineCursor, 'seek'>
 interface Scan {
   readonly options: IndexScanOptions
   readonly rowGoal: number
+  readonly columnsRead: ColumnsRead | undefined
   /** Set for an index-only scan. */
   readonly entryReader: EntryReader | null
 }
@@ -65,7 +66,7 @@ export class SpanCursor implements ScanCursor {
         this.#cursor = merges && spans.length > 1 ? this.#merge() : x.tx.cursor(spans[this.at], { reverse })
         this.at = merges ? spans.length : this.at + 1
       }
-      const step = this.#cursor.next(limit, acceptsColumns)
+      const step = this.#cursor.next(limit, acceptsColumns, acceptsColumns ? this.scan.columnsRead : undefined)
       if (step === WAIT) x.blocker = this.#cursor
       if (step === ROW) this.batch = this.#cursor.batch
       if (step !== END) return step
@@ -240,7 +241,8 @@ export class LookupCursor extends SpanCursor {
     this.#blocksRead = blocksRead
     if (this.#sortedKeys > 0) this.#sortedKeys = Math.min(knobs.maxSortedFetchRows, 4 * this.#sortedKeys)
     else if (misses >= knobs.minSortedFetchMisses && 4 * keys >= knobs.maxIndexScanEntries && !this.isRemote) {
-      if (!knobs.sortedFetch || this.scan.entryReader !== null || this.scan.rowGoal < 2 * knobs.firstSortedFetchRows) return
+      if (!knobs.sortedFetch || this.scan.entryReader !== null || this.scan.rowGoal < 2 * knobs.firstSortedFetchRows)
+        return
       probe('sortedFetch')
       this.#sortedKeys = knobs.firstSortedFetchRows
     }

@@ -9,7 +9,7 @@
 
 import { DbError, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
-import type { EngineCursor, Slab, Span } from '../../../storage/index.ts'
+import type { ColumnsRead, EngineCursor, Slab, Span } from '../../../storage/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type Eval, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { foundHasLargeValues, LargeValueReader } from '../large-values.ts'
@@ -69,6 +69,8 @@ export abstract class TableScan extends Operator {
   protected hasRowColumns = false
   /** Whether it needs the rows of column blocks as tuples, whose stamps have their versions. */
   protected readsTuples = false
+  /** Set once prepared, unless an operator above may read more of the stored rows. */
+  columnsRead: ColumnsRead | undefined
   /** After a suspended condition: the same row is tested again. */
   protected held = false
   /** Whether the plan reads a column that may be out of line, or may change the row. */
@@ -113,7 +115,10 @@ export abstract class TableScan extends Operator {
     this.readsTuples = this.#xmin >= 0
     this.hasRowColumns = this.#key >= 0 || this.readsTuples
     this.wantsPseudo = this.hasRowColumns || this.#xmax >= 0 || this.#tableoid >= 0 || registers.has(presenceColumn)
-    const { types } = access
+    const { types, positionsOf } = access
+    const { columns } = this.decoder
+    if (!this.hasRowColumns || (this.lateColumns !== undefined && !this.readsTuples))
+      this.columnsRead = positionsOf.map((positions) => columns.map((n) => positions[n - 1]).filter((at) => at >= 0))
     this.needsLargeValues = this.#key >= 0 || this.decoder.columns.some((n) => types[n - 1].storage === 'bytes')
   }
 

@@ -53,12 +53,12 @@ export class SeqScan extends BatchedScan {
     }
   }
 
-  fill(x: Execution, acceptsColumns = false): Step {
+  fill(x: Execution): Step {
     for (;;) {
       if (this.#ended) return END
       if (x.spent) return YIELD
       const cursor = this.#cursor!
-      const step = cursor.next(this.#isFirst ? this.firstBatch : batchCapacity, acceptsColumns)
+      const step = cursor.next(this.#isFirst ? this.firstBatch : batchCapacity, true, this.columnsRead)
       if (step === WAIT) {
         x.blocker = cursor
         return WAIT

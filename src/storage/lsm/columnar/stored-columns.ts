@@ -1,5 +1,5 @@
 /** The columns of an expanded column block: typed views for scans, and tuples that are rebuilt by position. */
-import type { Cell, ColumnBlock, NumberColumn, StringColumn, Tuple } from '../../column-block.ts'
+import type { Cell, ColumnBlock, ColumnsRead, NumberColumn, StringColumn, Tuple } from '../../column-block.ts'
 import type { Slab, StoredKind, TableShape } from '../../engine.ts'
 import type { Run } from '../run.ts'
 import {
@@ -225,6 +225,13 @@ export class StoredColumns implements ColumnBlock {
     if (width === 2) return new Uint16Array(buffer, byteOffset + offset, count)
     if (width === 4) return new Uint32Array(buffer, byteOffset + offset, count)
     return new Float64Array(buffer, byteOffset + offset, count)
+  }
+
+  /** Whether a scan of these columns, or of all, would ask for the heap. */
+  needsHeap(columns: ColumnsRead | undefined): boolean {
+    const isInHeap = (position: number): boolean =>
+      position < this.#columnCount && this.#isInHeap(descriptors.columns + position * descriptorBytes)
+    return this.#heap !== undefined && (columns?.[this.layout]?.some(isInHeap) ?? true)
   }
 
   #isInHeap(descriptor: number): boolean {

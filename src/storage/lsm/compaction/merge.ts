@@ -9,19 +9,14 @@
  */
 import type { Timestamp } from '../../../base/index.ts'
 import type { CpuJob, Pause } from '../../../io/index.ts'
-import { decodeSection } from '../codec.ts'
 import { type BoundView, boundView } from '../order.ts'
 import { keyLengthMask, type Run, sameKeyBit } from '../run.ts'
 import { openDecoded } from '../sstable/open-block.ts'
+import { decodeBlock, type StoredBlocks } from '../sstable/stored-blocks.ts'
 import { TableBuilder, type TableFormat, type TableImage } from '../sstable/table-builder.ts'
 import { Collector } from './collector.ts'
 
-export interface Piece {
-  readonly bytes: Uint8Array
-  readonly file: number
-  readonly path: string
-  /** Offsets of the blocks in the file; the first one is where `bytes` begins. */
-  readonly offsets: Float64Array
+export interface Piece extends StoredBlocks {
   /** Keys in [start, end) count. */
   readonly start: Uint8Array
   readonly end: Uint8Array
@@ -69,8 +64,7 @@ class PieceReader {
         this.#end = boundView(next.end)
         continue
       }
-      const offset = piece.offsets[this.#block++]
-      this.#take(openDecoded(decodeSection(piece.bytes, offset - piece.offsets[0], piece.path, piece.file, offset)))
+      this.#take(openDecoded(decodeBlock(piece, this.#block++)))
       if (this.i < this.high) return true
     }
   }

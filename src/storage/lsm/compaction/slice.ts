@@ -35,7 +35,7 @@ export function cutSlices(tables: readonly LevelTable[], targetBytes: number): S
         group = { key: compareKeys(key, meta.start) < 0 ? meta.start : key, bytes: 0 }
         blocks.push(group)
       }
-      group.bytes += workBytes(index.stored[block], index.entries[block])
+      group.bytes += workBytes(file.bytesOfBlocks(block, block), index.entries[block])
     }
   }
   blocks.sort((a, b) => compareKeys(a.key, b.key))
@@ -71,6 +71,5 @@ export async function readPiece(
   const first = file.blockOf(from.view, 0, from.length, Number.MAX_SAFE_INTEGER)
   const last = file.blockOf(to.view, 0, to.length, Number.MAX_SAFE_INTEGER)
   if (file.compareFirst(first, to.view, 0, to.length) >= 0) return undefined
-  const bytes = await file.readStored(first, last + 1, room)
-  return { bytes, file: file.number, path: file.path, offsets: file.index.offset.slice(first, last + 1), start, end }
+  return { ...(await file.readStored(first, last + 1, room)), start, end }
 }

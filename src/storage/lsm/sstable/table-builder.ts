@@ -1,7 +1,7 @@
 /**
  * Builds a table file in memory: versions come in order, bytes come out. Pure, so that it runs on a worker.
  *
- *   blocks … │ filter │ index │ properties │ footer            docs/formats/sstable.md
+ *   blocks … │ heaps … │ filter │ index │ properties │ footer       docs/formats/sstable.md
  *
  * Not here: writing the file, choosing what goes in.
  */
@@ -17,20 +17,30 @@ import {
 } from '../../../base/index.ts'
 import { copyOf, putSafe } from '../../../encoding/index.ts'
 import type { TableFormat, TableShape } from '../../engine.ts'
-import { type Codec, encodeStored, sectionChecksum, sectionHeader, timestampBytes, timestampFlag } from '../codec.ts'
+import {
+  type Codec,
+  encodeStored,
+  type Section,
+  sectionChecksum,
+  sectionHeader,
+  splitHeap,
+  timestampBytes,
+  timestampFlag,
+} from '../codec.ts'
 import { BlockSizer } from '../columnar/block-sizer.ts'
+import { alignTo } from '../columnar/column-format.ts'
 import { addAllToFilter, filterBytes, hashKey } from '../hash.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
 import { deletionBit, keyLengthMask, type Run, sameKeyBit } from '../run.ts'
 import { BlockBuilder } from './block.ts'
 import type { TableProperties } from './table-meta.ts'
-import type { SegmentBlock, TableSegment } from './table-segment.ts'
+import type { TableSegment } from './table-segment.ts'
 
 export const footerBytes = 64
 export const tableMagic = Buffer.from('LATTTBL1', 'latin1')
 
 /** Format: a file has the lowest version that describes it. */
-export const tableVersions = { rows: 4, stamped: 6, columns: 7 } as const
+export const tableVersions = { rows: 4, stamped: 6, columns: 7, heaps: 8 } as const
 
 export type { TableFormat }
 
@@ -59,6 +69,9 @@ export class TableBuilder {
   readonly #format: TableFormat
   readonly #block = new BlockBuilder()
   readonly #index: IndexRow[] = []
+  /** By block: its heap, if that is stored apart. */
+  readonly #heaps: (Section | undefined)[] = []
+  #heapBytes = 0
   readonly #keyCounts = new KeyCounts()
   readonly #adoptedShapes = new Map<number, TableShape>()
   #out: Buffer
@@ -99,7 +112,7 @@ export class TableBuilder {
 
   /** Bytes of finished blocks. */
   get bytes(): number {
-    return this.#length + this.#block.size
+    return this.#length + this.#heapBytes + this.#block.size
   }
 
   /**
@@ -148,7 +161,7 @@ export class TableBuilder {
     const keyAt = (i: number): Uint8Array => copyOf(bytes, start[i], start[i] + info[i])
     this.#lastKey = keyAt(count - 1)
     this.#version = tableVersions.columns
-    const offset = this.#section(stored, this.#codec)
+    const offset = this.#blockSection(sectionOf(stored, this.#codec))
     this.#index.push({
       key: keyAt(0),
       first: timestamp[0],
@@ -164,7 +177,7 @@ export class TableBuilder {
   addSegment(segment: TableSegment, timestamp: Timestamp): void {
     const { blocks, hashes, lastKey, deletions, liveKeys, rawBytes } = segment
     for (const block of blocks) {
-      const offset = this.#storedSection(block, timestamp)
+      const offset = this.#blockSection(block, timestamp)
       const [key, stored] = [new Uint8Array(block.firstKey), this.#length - offset]
       this.#index.push({ key, first: timestamp, newest: timestamp, offset, stored, entries: block.entries })
     }
@@ -219,9 +232,12 @@ export class TableBuilder {
       lastKey: this.#lastKey,
       rawBytes: this.#rawBytes,
     }
-    const filterAt = this.#section(filter, 'none')
-    const indexAt = this.#section(encodeIndex(this.#index), 'none')
-    const propertiesAt = this.#section(Buffer.concat([encodeProperties(properties), this.#keyCounts.encode()]), 'none')
+    const heapOffsets = this.#writeHeaps()
+    const [filterAt, indexAt, propertiesAt] = [
+      filter,
+      encodeIndex(this.#index, heapOffsets),
+      Buffer.concat([encodeProperties(properties), this.#keyCounts.encode()]),
+    ].map((stored) => this.#section({ codec: 0, rawBytes: stored.length, stored }))
     this.#reserve(footerBytes)
     const footer = this.#out.subarray(this.#length, this.#length + footerBytes).fill(0)
     footer.set(tableMagic, 0)
@@ -306,7 +322,7 @@ export class TableBuilder {
     if (this.#sizer !== undefined) this.#version = tableVersions.columns
     // A chunk is deleted by its commit, and is often compressed already.
     const isChunk = raw.length > 2 * this.#format.blockBytes && isChunkKey(this.#lastKey, 0, this.#lastKey.length)
-    const offset = this.#section(raw, isChunk ? 'none' : this.#codec)
+    const offset = this.#blockSection(sectionOf(raw, isChunk ? 'none' : this.#codec))
     this.#index.push({
       key,
       first: block.firstTimestamp,
@@ -318,18 +334,33 @@ export class TableBuilder {
     block.reset()
   }
 
-  /** Appends a section and returns its offset. */
-  #section(raw: Uint8Array, wanted: Codec): number {
-    return this.#storedSection({ ...encodeStored(raw, wanted), rawBytes: raw.length })
+  /** As `section`, but a file keeps a large heap for `finish`. */
+  #blockSection(block: Section, timestamp?: Timestamp): number {
+    const [head, heap] = this.#file === noFile ? [block] : splitHeap(block)
+    // The encoder reuses its memory.
+    this.#heaps.push(heap && { ...heap, stored: new Uint8Array(heap.stored) })
+    this.#heapBytes += heap?.stored.length ?? 0
+    return this.#section(head, timestamp)
   }
 
-  /** @param timestamp replaces the block's own when it is read */
-  #storedSection(section: Pick<SegmentBlock, 'codec' | 'rawBytes' | 'stored'>, timestamp?: Timestamp): number {
+  /** Returns the offset of each block's heap and the end of the last, or nothing if there are no heaps. */
+  #writeHeaps(): number[] {
+    if (this.#heapBytes === 0) return []
+    this.#version = tableVersions.heaps
+    const next = (): number => alignTo(this.#length, 8)
+    return [...this.#heaps.map((heap) => (heap === undefined ? next() : this.#section(heap))), next()]
+  }
+
+  /**
+   * Appends a section and returns its offset.
+   * @param timestamp replaces the block's own when it is read
+   */
+  #section(section: Section, timestamp?: Timestamp): number {
     const { codec, rawBytes, stored } = section
     const length = stored.length + (timestamp === undefined ? 0 : timestampBytes)
     this.#reserve(sectionHeader + length + 8)
     // Sections begin at multiples of 8, so that blocks can be opened where they were read to.
-    const at = (this.#length + 7) & ~7
+    const at = alignTo(this.#length, 8)
     const out = this.#out
     out.fill(0, this.#length, at)
     out.writeUInt32LE(codec | (timestamp === undefined ? 0 : timestampFlag << 8), at + 4)
@@ -362,12 +393,19 @@ function storageOf(view: DataView, start: number, length: number): number {
   return isQuorumData ? view.getUint32(start + 7) : storage
 }
 
-function encodeIndex(rows: readonly IndexRow[]): Uint8Array {
+function sectionOf(raw: Uint8Array, wanted: Codec): Section {
+  return { ...encodeStored(raw, wanted), rawBytes: raw.length }
+}
+
+function encodeIndex(rows: readonly IndexRow[], heapOffsets: readonly number[]): Uint8Array {
   const count = rows.length
   let keyBytes = 0
   for (const row of rows) keyBytes += row.key.length
-  const out = new Uint8Array(8 + count * 24 + count * 8 + (count + 1) * 4 + keyBytes)
+  const keysEnd = 8 + count * 24 + count * 8 + (count + 1) * 4 + keyBytes
+  const heapsAt = heapOffsets.length === 0 ? keysEnd : alignTo(keysEnd, 8)
+  const out = new Uint8Array(heapsAt + 8 * heapOffsets.length)
   const view = new DataView(out.buffer)
+  for (const [i, offset] of heapOffsets.entries()) view.setFloat64(heapsAt + 8 * i, offset, true)
   view.setUint32(0, count, true)
   view.setUint32(4, keyBytes, true)
   let at = 8

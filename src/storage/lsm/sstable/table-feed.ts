@@ -8,6 +8,7 @@
  * Not here: caching (block-cache.ts), merging (source.ts).
  */
 import { END, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
+import type { ColumnsRead } from '../../column-block.ts'
 import type { Feed } from '../feed.ts'
 import type { LevelTable } from '../level-table.ts'
 import { type BoundView, compareAt, firstEndingAfter } from '../order.ts'
@@ -177,7 +178,7 @@ export class TableFeed implements Feed {
     if (this.#beginsBefore(table) || !this.#endsBefore(table, table.end)) this.#narrow(table, run)
   }
 
-  async ready(): Promise<void> {
+  async ready(columns?: ColumnsRead): Promise<void> {
     const table = this.#tables[this.#table]
     const block = this.#block
     const first = this.#backwards ? Math.max(0, block - this.#readahead + 1) : block
@@ -200,6 +201,7 @@ export class TableFeed implements Feed {
       first,
       count,
       block,
+      columns,
       (next) => readsAhead && isBefore(next, table.end) && isBefore(next, this.#until),
     )
   }

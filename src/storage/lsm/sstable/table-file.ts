@@ -12,7 +12,8 @@ import { getSafe } from '../../../encoding/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import { ColdFile } from '../../cold/cold-file.ts'
 import type { SharedTable } from '../../engine-view.ts'
-import { type DecodedBlock, decodeMetadata, decodeSection, isOpenedInPlace, tableCorrupted } from '../codec.ts'
+import { type DecodedBlock, deferSection, tableCorrupted } from '../codec.ts'
+import { alignTo, isColumnBlock } from '../columnar/column-format.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord } from '../order.ts'
 import { keyLengthMask, type Run } from '../run.ts'
@@ -21,6 +22,7 @@ import type { BlockCache } from './block-cache.ts'
 import { type BlockSection, blockSections } from './block-sections.ts'
 import { LearnedIndex, searchAbove, searchBelow } from './learned-index.ts'
 import { expandBlock, openDecoded, openExpanded, openForScan } from './open-block.ts'
+import { decodeBlock, type StoredBlocks } from './stored-blocks.ts'
 import { footerBytes, tableMagic, tableVersions } from './table-builder.ts'
 import type { TableStorage } from './table-storage.ts'
 
@@ -33,6 +35,8 @@ export interface TableIndex {
   readonly newest: Float64Array
   readonly offset: Float64Array
   readonly stored: Uint32Array
+  /** The offset of each block's heap, and then the end of the last. Undefined if no heap is stored apart. */
+  readonly heapOffset: Float64Array | undefined
   readonly entries: Uint32Array
   readonly keyStart: Uint32Array
   /** Bytes that all keys share, and the words behind them, as in a run. */
@@ -127,17 +131,22 @@ export class TableFile {
     return this.#file instanceof ColdFile ? this.#file.stub.object : undefined
   }
 
-  /** Stored bytes of the blocks from `first` to `last`, both included. */
+  /** Stored bytes of the blocks from `first` to `last`, both included, with their heaps. */
   bytesOfBlocks(first: number, last: number): number {
-    const { offset, stored } = this.index
-    return offset[last] + stored[last] - offset[first]
+    const { heapOffset } = this.index
+    return this.#bytesBeforeHeaps(first, last + 1) + (heapOffset ? heapOffset[last + 1] - heapOffset[first] : 0)
   }
 
-  /** The offsets of the blocks that hold only tables and indexes. Undefined if there are none. */
+  #bytesBeforeHeaps(first: number, end: number): number {
+    const { offset, stored } = this.index
+    return offset[end - 1] + stored[end - 1] - offset[first]
+  }
+
+  /** The offsets of the blocks that hold only tables and indexes, and of the heaps. Undefined if there are none. */
   coldRange(): [start: number, end: number] | undefined {
-    const { count, offset, stored } = this.index
+    const { count, offset, stored, heapOffset } = this.index
     const first = this.#firstUserBlock()
-    return first === count ? undefined : [offset[first], offset[count - 1] + stored[count - 1]]
+    return first === count ? undefined : [offset[first], heapOffset?.[count] ?? offset[count - 1] + stored[count - 1]]
   }
 
   #firstUserBlock(): number {
@@ -257,10 +266,15 @@ export class TableFile {
 
   /** Loads a block without a wait, if the file can be read at once. Otherwise, or if the block is damaged, `load` it. */
   loadNow(index: number): Run | undefined {
-    const length = this.index.stored[index]
-    if (length > scratch.length || this.#file.readNow?.(scratch, length, this.index.offset[index]) !== true)
+    const file = this.#file
+    const length = this.bytesOfBlocks(index, index)
+    const stored = this.index.stored[index]
+    if (length + 8 > scratch.length || file.readNow?.(scratch, stored, this.index.offset[index]) !== true)
       return undefined
-    const raw = this.#tryDecode(index, sectionOf(scratch, 0, length))
+    const blocks = this.#blocksIn(scratch, index, index + 1, true)
+    if (length > stored && !file.readNow(scratch.subarray(blocks.heapsAt), length - stored, blocks.heapOffsets![0]))
+      return undefined
+    const raw = this.#tryDecode(blocks, index, index)
     return raw && this.#open(index, raw)
   }
 
@@ -301,15 +315,13 @@ export class TableFile {
   }
 
   /**
-   * Opens the blocks [first, end) from the result of `readStored`, without adding them to the cache. The heaps of column blocks
-   * stay in `bytes` until they are first used. Throws data_corrupted for `wanted`.
+   * Opens the result of `readStored`, without adding it to the cache. The heaps of column blocks stay in its bytes until they are
+   * first used. Throws data_corrupted for `wanted`.
    */
-  openUncached(bytes: Uint8Array, first: number, end: number, wanted: number): Run[] {
-    const { offset, stored } = this.index
+  openUncached(blocks: StoredBlocks, first: number, wanted: number): Run[] {
     const runs: Run[] = []
-    for (let i = first; i < end; i++) {
-      const section = sectionOf(bytes, offset[i] - offset[first], stored[i])
-      const raw = i === wanted ? this.#decode(i, section) : this.#tryDecode(i, section)
+    for (let i = first; i < first + blocks.offsets.length; i++) {
+      const raw = i === wanted ? this.#decode(blocks, first, i) : this.#tryDecode(blocks, first, i)
       if (raw !== undefined) runs[i - first] = openForScan(raw)
     }
     return runs
@@ -317,18 +329,15 @@ export class TableFile {
 
   /** Checks up to `count` blocks on the disk, and updates `damagedBlocks`. Returns the bytes that it read. */
   async verify(first: number, count: number): Promise<number> {
-    const { offset, stored } = this.index
     const end = Math.min(first + count, this.index.count)
-    const bytes = await this.readStored(first, end).catch((error: unknown) => {
-      if (!isCorruption(error)) throw error
-    })
+    const all = await this.#tryRead(first, end)
     for (let i = first; i < end; i++) {
       // An encrypted file fails the whole read, so each block is read again.
-      const section = bytes?.subarray(offset[i] - offset[first]) ?? (await this.#tryRead(i))
-      if (section === undefined) this.damagedBlocks.add(i)
-      else if (this.#tryDecode(i, section.subarray(0, stored[i])) !== undefined) this.damagedBlocks.delete(i)
+      const blocks = all ?? (await this.#tryRead(i, i + 1))
+      if (blocks === undefined) this.damagedBlocks.add(i)
+      else if (this.#tryDecode(blocks, all ? first : i, i) !== undefined) this.damagedBlocks.delete(i)
     }
-    return offset[end - 1] + stored[end - 1] - offset[first]
+    return this.bytesOfBlocks(first, end - 1)
   }
 
   /** Checks the filter, index, properties and footer on the disk, and sets `needsRewrite`. */
@@ -343,16 +352,23 @@ export class TableFile {
     })
   }
 
-  #tryRead(block: number): Promise<Buffer | undefined> {
-    return this.readStored(block, block + 1).catch((error: unknown) => {
+  #tryRead(first: number, end: number): Promise<StoredBlocks | undefined> {
+    return this.readStored(first, end).catch((error: unknown) => {
       if (!isCorruption(error)) throw error
       return undefined
     })
   }
 
-  #decode(block: number, section: Uint8Array): DecodedBlock {
+  /** @param first the number of the first of `blocks` */
+  #decode(blocks: StoredBlocks, first: number, block: number): DecodedBlock {
     try {
-      return decodeSection(section, 0, this.path, this.number, this.index.offset[block])
+      const raw = decodeBlock(blocks, block - first)
+      // A row block is opened in place, and must not hold on to other bytes.
+      const isOwn = blocks.offsets.length === 1 && blocks.bytes.buffer.byteLength <= this.index.stored[block]
+      if (isOwn || raw.bytes.buffer !== blocks.bytes.buffer || isColumnBlock(raw.bytes)) return raw
+      const bytes = allocate(raw.bytes.length)
+      bytes.set(raw.bytes)
+      return { bytes, heap: undefined, timestamp: raw.timestamp }
     } catch (error) {
       if (isCorruption(error)) this.damagedBlocks.add(block)
       throw error
@@ -360,23 +376,37 @@ export class TableFile {
   }
 
   /** For read-ahead, which must not fail on a block that nobody asked for. */
-  #tryDecode(block: number, section: Uint8Array): DecodedBlock | undefined {
+  #tryDecode(blocks: StoredBlocks, first: number, block: number): DecodedBlock | undefined {
     try {
-      return this.#decode(block, section)
+      return this.#decode(blocks, first, block)
     } catch (error) {
       if (!isCorruption(error)) throw error
       return undefined
     }
   }
 
+  #blocksIn(bytes: Uint8Array, first: number, end: number, withHeaps: boolean): StoredBlocks {
+    const { offset, heapOffset } = this.index
+    const heapsAt = withHeaps ? alignTo(this.#bytesBeforeHeaps(first, end), 8) : -1
+    const [offsets, heapOffsets] = [offset.slice(first, end), heapOffset?.slice(first, end + 1)]
+    return { bytes, file: this.number, path: this.path, offsets, heapOffsets, heapsAt }
+  }
+
   /** Reads blocks [first, end) as they are stored, past the cache, into memory that `room` gives. */
-  async readStored(first: number, end: number, room: (length: number) => Buffer = allocate): Promise<Buffer> {
-    const { offset, stored } = this.index
-    const from = offset[first]
-    const length = offset[end - 1] + stored[end - 1] - from
-    const bytes = room(length)
-    await this.readAt(bytes, length, from)
-    return bytes
+  async readStored(first: number, end: number, room = allocate, withHeaps = true): Promise<StoredBlocks> {
+    const length = this.#bytesBeforeHeaps(first, end)
+    const heapBytes = withHeaps ? this.bytesOfBlocks(first, end - 1) - length : 0
+    const bytes = room(heapBytes === 0 ? length : alignTo(length, 8) + heapBytes)
+    const blocks = this.#blocksIn(bytes, first, end, withHeaps)
+    const heads = this.readAt(bytes, length, blocks.offsets[0])
+    if (heapBytes === 0) await heads
+    else {
+      const reads = [heads, this.readAt(bytes.subarray(blocks.heapsAt), heapBytes, blocks.heapOffsets![0])]
+      // After a failure, no read may still write to the caller's memory.
+      await Promise.allSettled(reads)
+      await Promise.all(reads)
+    }
+    return blocks
   }
 
   /** Gives back a reference; the last one to a table that no version names removes the file. */
@@ -404,18 +434,16 @@ export class TableFile {
   }
 
   async #read(first: number, end: number, wanted: number): Promise<Run> {
-    const { offset, stored } = this.index
-    const bytes = await this.readStored(first, end).catch(async (error: unknown) => {
+    const blocks = await this.readStored(first, end).catch(async (error: unknown) => {
       if (isCorruption(error) && this.coldObject === undefined) await this.verify(first, end - first)
       throw error
     })
     for (let i = first; i < end; i++) {
       if (this.slots[i] !== undefined || i === wanted) continue
-      const raw = this.#tryDecode(i, sectionOf(bytes, offset[i] - offset[first], stored[i]))
+      const raw = this.#tryDecode(blocks, first, i)
       if (raw !== undefined) this.#open(i, raw)
     }
-    const own = end - first === 1 ? bytes : sectionOf(bytes, offset[wanted] - offset[first], stored[wanted])
-    return this.#open(wanted, this.#decode(wanted, own))
+    return this.#open(wanted, this.#decode(blocks, first, wanted))
   }
 
   #open(index: number, raw: DecodedBlock): Run {
@@ -447,14 +475,6 @@ function isCorruption(error: unknown): boolean {
   return error instanceof DbError && error.code === 'data_corrupted'
 }
 
-/** Returns a section of a larger read, such that its decoded block does not hold on to the others. */
-function sectionOf(bytes: Uint8Array, at: number, length: number): Uint8Array {
-  if (!isOpenedInPlace(bytes, at)) return bytes.subarray(at, at + length)
-  const own = Buffer.allocUnsafeSlow(length)
-  own.set(bytes.subarray(at, at + length))
-  return own
-}
-
 interface TableParts {
   readonly index: TableIndex
   readonly filter: Uint8Array
@@ -482,7 +502,7 @@ export async function openTable(storage: TableStorage, number: number, cache: Bl
 
 /** Format 3 stores no key counts. Reads the blocks in which a storage id ends, and takes other blocks as all live. */
 async function countKeys(table: TableFile): Promise<KeyCounts | undefined> {
-  const { view, keyStart, count, entries, offset } = table.index
+  const { view, keyStart, count, entries } = table.index
   const counts = new KeyCounts()
   const lengthOf = (block: number) => keyStart[block + 1] - keyStart[block]
   const storageOf = (block: number) => (lengthOf(block) > storageIdBytes ? view.getUint32(keyStart[block]) : -1)
@@ -491,9 +511,7 @@ async function countKeys(table: TableFile): Promise<KeyCounts | undefined> {
       counts.add(view, keyStart[block], lengthOf(block), entries[block])
       continue
     }
-    const run = openBlock(
-      decodeSection(await table.readStored(block, block + 1), 0, table.path, table.number, offset[block]).bytes,
-    )
+    const run = openBlock(decodeBlock(await table.readStored(block, block + 1), 0).bytes)
     for (let i = 0; i < run.count; i++)
       if (run.info[i] <= keyLengthMask) counts.add(run.view, run.start[i], run.info[i], 1)
   }
@@ -518,7 +536,7 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   }
   const tail = Buffer.allocUnsafeSlow(at - filterAt)
   await file.read(tail, 0, tail.length, filterAt)
-  const section = (offset: number) => decodeMetadata(tail, offset - filterAt, path, number, offset)
+  const section = (offset: number) => deferSection(tail, offset - filterAt, path, number, offset)()
   const properties = section(propertiesAt)
   const propertiesView = new DataView(properties.buffer, properties.byteOffset, properties.byteLength)
   const lastKey = Uint8Array.prototype.slice.call(properties, 60, 60 + propertiesView.getUint32(56, true))
@@ -542,6 +560,7 @@ export function openIndex(bytes: Uint8Array): TableIndex {
   const keyStart = new Uint32Array(buffer, words + 8 * count, count + 1)
   const lengthOf = (block: number) => keyStart[block + 1] - keyStart[block]
   const last = count - 1
+  const heapsAt = alignTo(keyStart[count], 8)
   const prefix = commonPrefix(view, keyStart[0], lengthOf(0), view, keyStart[last], lengthOf(last))
   const keyWords = new Uint32Array(count)
   for (let i = 0; i < count; i++) keyWords[i] = keyWord(view, keyStart[i], lengthOf(i), prefix)
@@ -553,6 +572,7 @@ export function openIndex(bytes: Uint8Array): TableIndex {
     newest: new Float64Array(buffer, byteOffset + 8 + 8 * count, count),
     offset: new Float64Array(buffer, byteOffset + 8 + 16 * count, count),
     stored: new Uint32Array(buffer, words, count),
+    heapOffset: heapsAt < bytes.length ? new Float64Array(buffer, byteOffset + heapsAt, count + 1) : undefined,
     entries: new Uint32Array(buffer, words + 4 * count, count),
     keyStart,
     prefix,

@@ -5,21 +5,17 @@
 import { getU32 } from '../../../base/index.ts'
 import { block, decode, type Codec as Layout, listOf, struct, u8, varint } from '../../../encoding/codec.ts'
 import { ByteWriter, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../../../encoding/index.ts'
-import { decodeStored } from '../codec.ts'
+import { decodeStored, type Section } from '../codec.ts'
 import { deletionBit, type Run } from '../run.ts'
 import { openDecoded } from './open-block.ts'
 
 /** Format: one of these stands where a write set has its number of entries. */
 const marks = { rows: 0xffff_ffff, columns: 0xffff_fffe } as const
 
-export interface SegmentBlock {
+/** Its timestamps are 0. */
+export interface SegmentBlock extends Section {
   readonly firstKey: Uint8Array
   readonly entries: number
-  /** As in a section. */
-  readonly codec: number
-  readonly rawBytes: number
-  /** Its timestamps are 0. */
-  readonly stored: Uint8Array
 }
 
 /** One version each of ascending keys of one storage id. */

@@ -1,8 +1,10 @@
 /**
  * The reads of one scan that bypass the block cache. A long scan reads its next blocks while it works on the last ones, into the
- * memory of the ones before.
+ * memory of the ones before. It omits their heaps for as long as it reads no column there.
  */
+import type { ColumnsRead } from '../../column-block.ts'
 import type { Run } from '../run.ts'
+import type { StoredBlocks } from './stored-blocks.ts'
 import type { TableFile } from './table-file.ts'
 
 /** A read of the blocks [first, end). */
@@ -10,13 +12,15 @@ interface Read {
   readonly file: TableFile
   readonly first: number
   readonly end: number
-  readonly buffer: Buffer
-  readonly bytes: Promise<Buffer>
+  readonly withHeaps: boolean
+  readonly blocks: Promise<StoredBlocks>
 }
 
 export class UncachedReader {
-  #current: { readonly read: Read; readonly runs: readonly Run[] } | undefined
+  #current: { readonly read: Read; readonly bytes: Uint8Array; readonly runs: readonly Run[] } | undefined
   #ahead: Read | undefined
+  /** Whether the last blocks had a column in use in their heaps. */
+  #needsHeaps = false
 
   block(file: TableFile, block: number): Run | undefined {
     const current = this.#current
@@ -33,27 +37,36 @@ export class UncachedReader {
     first: number,
     count: number,
     wanted: number,
+    columns: ColumnsRead | undefined,
     continuesAt: (block: number) => boolean,
   ): Promise<void> {
     const [before, ahead] = [this.#current, this.#ahead]
     this.#ahead = undefined
     const isAhead = ahead?.file === file && ahead.first <= wanted && wanted < ahead.end
-    const read = isAhead ? ahead : startRead(file, first, count, undefined)
-    const runs = file.openUncached(await read.bytes, read.first, read.end, wanted)
+    let read = isAhead ? ahead : startRead(file, first, count, this.#needsHeaps || columns === undefined)
+    let blocks = await read.blocks
+    let runs = file.openUncached(blocks, read.first, wanted)
+    this.#needsHeaps = runs.some((run) => run.columns?.needsHeap(columns))
+    if (this.#needsHeaps && !read.withHeaps) {
+      read = startRead(file, read.first, read.end - read.first, true)
+      runs = file.openUncached((blocks = await read.blocks), read.first, wanted)
+    }
     // Another load may have ended meanwhile, and the scan gone on.
-    const free = this.#current === before ? before?.read.buffer : undefined
-    this.#current = { read, runs }
+    const free = this.#current === before ? before?.bytes.buffer : undefined
+    this.#current = { read, bytes: blocks.bytes, runs }
     if (read.end === file.index.count || file.references === 0 || !continuesAt(read.end)) return
-    this.#ahead = startRead(file, read.end, count, free)
+    this.#ahead = startRead(file, read.end, count, this.#needsHeaps || columns === undefined, free)
     // The scan may close first. Otherwise it gets the error when it needs the blocks.
     file.references++
-    this.#ahead.bytes.catch(() => {}).then(() => file.release())
+    this.#ahead.blocks.catch(() => {}).then(() => file.release())
   }
 }
 
-function startRead(file: TableFile, first: number, count: number, free: Buffer | undefined): Read {
+function startRead(file: TableFile, first: number, count: number, withHeaps: boolean, free?: ArrayBufferLike): Read {
   const end = Math.min(first + count, file.index.count)
-  const length = file.bytesOfBlocks(first, end - 1)
-  const buffer = free !== undefined && free.length >= length ? free : Buffer.allocUnsafeSlow(length + (length >> 3))
-  return { file, first, end, buffer, bytes: file.readStored(first, end, () => buffer.subarray(0, length)) }
+  const room = (length: number): Buffer => {
+    const fits = free !== undefined && free.byteLength >= length
+    return Buffer.from(fits ? free : Buffer.allocUnsafeSlow(length + (length >> 3)).buffer, 0, length)
+  }
+  return { file, first, end, withHeaps, blocks: file.readStored(first, end, room, withHeaps) }
 }

@@ -10,7 +10,7 @@
  */
 import { END, knobs, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import { ByteReader } from '../../../encoding/index.ts'
-import type { EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
+import type { ColumnsRead, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { slabOf } from '../../../storage/index.ts'
 import { deferred } from '../../batched-access.ts'
 import { compareRanges } from '../../buffer/key-table.ts'
@@ -69,10 +69,10 @@ export class ClusterCursor implements EngineCursor {
     return this.#local?.batch ?? (this.#remote ??= new MergedBatch())
   }
 
-  next(limit = batchCapacity, acceptsColumns = false): Step {
+  next(limit = batchCapacity, acceptsColumns = false, columns?: ColumnsRead): Step {
     for (;;) {
       if (this.#local !== undefined) {
-        const step = this.#local.next(limit, acceptsColumns)
+        const step = this.#local.next(limit, acceptsColumns, columns)
         if (step !== END) return step === WAIT ? this.#transaction.waitFor(this.#local) : step
         this.#closePart()
       }

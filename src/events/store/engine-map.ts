@@ -26,7 +26,7 @@ import {
   prefixSpan,
   type Span,
 } from '../../storage/index.ts'
-import type { Change, Entry, OrderedMap, ScanOptions } from './ordered-map.ts'
+import type { Change, Entry, OrderedMap, PackedEntries, ScanOptions } from './ordered-map.ts'
 
 export interface EngineMapsOptions {
   /** undefined in memory. */
@@ -184,15 +184,27 @@ export class EngineMaps {
     return out
   }
 
-  async scan({ from, to, reverse, limit }: ScanOptions, prefix: Uint8Array): Promise<Entry[]> {
+  async scan(options: ScanOptions, prefix: Uint8Array): Promise<Entry[]> {
+    const out: Entry[] = []
+    for (const { bytes, bounds } of await this.scanPacked(options, prefix)) {
+      const { buffer } = bytes
+      const view = (i: number): Uint8Array => new Uint8Array(buffer, bounds[i], bounds[i + 1] - bounds[i])
+      for (let i = 0; i < bounds.length; i += 3) out.push({ key: view(i), value: view(i + 1) })
+    }
+    return out
+  }
+
+  async scanPacked({ from, to, reverse, limit }: ScanOptions, prefix: Uint8Array): Promise<PackedEntries[]> {
     const span = { start: joinBytes(prefix, from), end: joinBytes(prefix, to) }
     const cursor = this.#engine.cursor(span, maxTimestamp, { reverse })
-    const out: Entry[] = []
+    const out: PackedEntries[] = []
     try {
-      while (out.length < limit) {
-        const step = cursor.next(Math.min(1_024, limit - out.length))
-        if (step === ROW) takeEntries(cursor.batch, prefix.length, out)
-        else if (step === WAIT) await cursor.ready()
+      for (let left = limit; left > 0; ) {
+        const step = cursor.next(Math.min(1_024, left))
+        if (step === ROW) {
+          out.push(packEntries(cursor.batch, prefix.length))
+          left -= cursor.batch.count
+        } else if (step === WAIT) await cursor.ready()
         else break
       }
     } finally {
@@ -369,6 +381,11 @@ class EngineMap implements OrderedMap {
     return this.#maps.scan(options, this.#prefix)
   }
 
+  async scanPacked(options: ScanOptions): Promise<PackedEntries[]> {
+    this.#check()
+    return this.#maps.scanPacked(options, this.#prefix)
+  }
+
   async close(): Promise<void> {
     this.#closed = true
   }
@@ -391,13 +408,13 @@ function checkKey(length: number): void {
   throw new DbError('program_limit_exceeded', `a key of ${length} bytes is above the limit of ${maxKeyBytes}`)
 }
 
-/** Copies a batch into one piece of memory, of which the entries are views. Entries that lie side by side are copied together. */
-function takeEntries(batch: EntryBatch, prefixLength: number, out: Entry[]): void {
+/** Copies a batch into one piece of memory. Entries that lie side by side are copied together. */
+function packEntries(batch: EntryBatch, prefixLength: number): PackedEntries {
   const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, count } = batch
   let size = 0
   for (let i = 0; i < count; i++) size += keyEnd[i] - keyStart[i] + valueEnd[i] - valueStart[i]
   const copy = new Uint8Array(size)
-  const { buffer } = copy
+  const bounds: number[] = []
   let at = 0
   // The stretch that has yet to be copied. It ends at `at`.
   let [from, start, end] = [0, 0, 0]
@@ -412,10 +429,12 @@ function takeEntries(batch: EntryBatch, prefixLength: number, out: Entry[]): voi
     at += last - first
   }
   for (let i = 0; i < count; i++) {
-    const key = new Uint8Array(buffer, at + prefixLength, keyEnd[i] - keyStart[i] - prefixLength)
+    const key = at + prefixLength
     take(slab[i], keyStart[i], keyEnd[i])
-    out.push({ key, value: new Uint8Array(buffer, at, valueEnd[i] - valueStart[i]) })
+    const value = at
     take(slab[i], valueStart[i], valueEnd[i])
+    bounds.push(key, value, at)
   }
   flush()
+  return { bytes: copy, bounds }
 }

@@ -12,6 +12,12 @@ export interface Entry {
   readonly value: Uint8Array
 }
 
+/** Entries in one piece of memory. Entry i has its key from `bounds[3i]` to `bounds[3i + 1]`, and then its value up to `bounds[3i + 2]`. */
+export interface PackedEntries {
+  readonly bytes: Uint8Array
+  readonly bounds: readonly number[]
+}
+
 /** A value to put, or undefined to delete. */
 export interface Change {
   readonly key: Uint8Array
@@ -45,6 +51,8 @@ export interface OrderedMap {
   get(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>
   /** Entries in key order (or reverse), the caller's to keep and not to change. Fewer than `limit` only at the end of the range. */
   scan(options: ScanOptions): Promise<Entry[]>
+  /** As `scan`, without objects for each entry. */
+  scanPacked?(options: ScanOptions): Promise<PackedEntries[]>
   /** Later calls reject. What was written stays. */
   close(): Promise<void>
 }

@@ -207,7 +207,7 @@ function planned(scope: PlanScope, table: RelationDescriptor, columns: readonly 
 function groupOf(plan: Plan, event: ViewEvent<unknown>): (string | null)[] | undefined {
   const { x, json, columns, registers, key, where, groups, plain } = plan
   const values: Value[] = []
-  json.decode(event.key, event.bytes, columns, values)
+  json.decode({ key: event.key, row: event.bytes }, columns, values)
   values[key - 1] = event.key
   for (let i = 0; i < columns.length; i++) x.r[registers[i]] = values[columns[i] - 1] ?? null
   if (where !== undefined && where(x) !== true) return undefined

@@ -197,7 +197,7 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
   /** Returns a row's values by attribute number − 1, valid until the next call. */
   #valuesOf(found: ScanRow): readonly Value[] {
     if ('values' in found) return valuesAs(this.#json!, found)!
-    this.#json!.decode(found.key, found.row, this.#columns, this.#values)
+    this.#json!.decode(found, this.#columns, this.#values)
     if (this.#keyColumn > 0) this.#values[this.#keyColumn - 1] = this.#json!.keyValue(found.key)
     return this.#values
   }

@@ -42,7 +42,12 @@ interface Source {
 const decoder = new TextDecoder()
 
 /** An event's JSON text, or an object from a view. A merged row has its cells, which hold the text of its values. */
-export type RowText = Uint8Array | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
+export type RowText = Uint8Array | StoredAnswer | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
+
+export interface FoundRow {
+  readonly key: string
+  readonly row: RowText
+}
 
 export class RowJson {
   readonly #members: (Member | undefined)[]
@@ -153,10 +158,10 @@ export class RowJson {
   }
 
   /** Returns a row with its key and the given columns. The others are NULL. */
-  values({ key, row }: { readonly key: string; readonly row: RowText }, columns = this.#numbers): Value[] {
+  values(found: FoundRow, columns = this.#numbers): Value[] {
     const values: Value[] = this.#numbers.map(() => null)
-    this.decode(key, row, columns, values)
-    values[this.#key!.number - 1] = this.keyValue(key)
+    this.decode(found, columns, values)
+    values[this.#key!.number - 1] = this.keyValue(found.key)
     return values
   }
 
@@ -175,7 +180,8 @@ export class RowJson {
   }
 
   /** Sets the values of some columns, by attribute number − 1. Throws data_exception for one that does not fit. */
-  decode(key: string, row: RowText, columns: readonly number[], into: Value[]): void {
+  decode(found: FoundRow, columns: readonly number[], into: Value[]): void {
+    const { row } = found
     const object = row instanceof Uint8Array ? parsed(row) : row instanceof StoredAnswer ? row : row.row
     let sources: readonly Source[] | undefined
     for (const number of columns) {
@@ -185,12 +191,12 @@ export class RowJson {
       const text = plainText(value, m)
       try {
         if (value === undefined) into[number - 1] = m.missing
-        else if (value === null && own(object instanceof StoredAnswer ? object.row : object, m.exactName) === undefined)
+        else if (value === null && own(object instanceof StoredAnswer ? object.members : object, m.exactName) === undefined)
           into[number - 1] = null
         else if (text !== undefined) into[number - 1] = m.type.parse(text, m.column.typmod, this.#context)
         else into[number - 1] = this.#read((sources ??= textsOf(row).map(toSource)), m)
       } catch (error) {
-        throw this.#unreadable(error, key, m.column)
+        throw this.#unreadable(error, found.key, m.column)
       }
     }
   }

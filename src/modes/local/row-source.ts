@@ -8,15 +8,12 @@ import { knobs } from '../../base/index.ts'
 import { type RowAnswer, rowsViewName } from '../../events/local-tables/rows-view.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import type { Views } from '../../events/store/views/index.ts'
-import { decodeAnswer } from '../../events/store/views/view-record.ts'
+import { keyOfState } from '../../events/store/views/space-keys.ts'
 import type { OpenTable } from './local-tables.ts'
-import type { RowText } from './row-json.ts'
+import type { FoundRow, RowText } from './row-json.ts'
 import { StoredAnswer } from './stored-answer.ts'
 
-export interface FoundRow {
-  readonly key: string
-  readonly row: RowText
-}
+export type { FoundRow }
 
 /** Undefined after the last page; a page may be empty. */
 export type RowPages = () => Promise<FoundRow[] | undefined>
@@ -65,15 +62,14 @@ export function mergedPages({ views }: OpenTable, bound: number | undefined): Ro
   let ended = false
   return async () => {
     if (ended) return undefined
-    const found = await views.records(rowsViewName, behind, knobs.localPageRows)
-    ended = found.length < knobs.localPageRows
-    behind = found.at(-1)?.key
     const rows: FoundRow[] = []
-    for (const { key, record } of found) {
-      const row = StoredAnswer.of(record)
-      if (row === undefined) rows.push(...living(key, decodeAnswer(record)))
-      else rows.push({ key, row })
+    let count = 0
+    for (const page of await views.records(rowsViewName, behind, knobs.localPageRows)) {
+      StoredAnswer.addAll(page, rows, (key, answer) => rows.push(...living(key, answer)))
+      behind = keyOfState(page.bytes, page.bounds.at(-3), page.bounds.at(-2))
+      count += page.bounds.length / 3
     }
+    ended = count < knobs.localPageRows
     return rows
   }
 }

@@ -6,6 +6,8 @@
  */
 
 import type { RowAnswer } from '../../events/local-tables/rows-view.ts'
+import type { PackedEntries } from '../../events/store/ordered-map.ts'
+import { keyOfState } from '../../events/store/views/space-keys.ts'
 import { decodeAnswer } from '../../events/store/views/view-record.ts'
 
 const code = (character: string): number => character.charCodeAt(0)
@@ -44,22 +46,39 @@ function parse(bytes: Uint8Array, start: number, end: number): unknown {
   return JSON.parse(decoder.decode(bytes.subarray(start, end)))
 }
 
-/** The answer of a row that is not deleted. */
+/** The answer of a row that is not deleted. It stays in its page, and nothing is decoded until it is asked for. */
 export class StoredAnswer {
-  readonly #record: Uint8Array
-  /** The offset of the row's first member. */
+  readonly #page: PackedEntries
+  /** The index of its bounds, and the offset of the row's first member. */
+  readonly #entry: number
   readonly #start: number
   #parsed: RowAnswer | undefined = undefined
 
-  private constructor(record: Uint8Array, start: number) {
-    this.#record = record
+  private constructor(page: PackedEntries, entry: number, start: number) {
+    this.#page = page
+    this.#entry = entry
     this.#start = start
   }
 
-  /** Returns undefined for any other record. */
-  static of(record: Uint8Array): StoredAnswer | undefined {
-    const at = Buffer.prototype.indexOf.call(record, closeBrace)
-    return startsWith(record, at, beforeRow) ? new StoredAnswer(record, at + beforeRow.length) : undefined
+  /** Adds a page's rows to `rows`. Any other record goes to `other`, with its parsed answer. */
+  static addAll(page: PackedEntries, rows: { push(row: StoredAnswer): void }, other: (key: string, answer: unknown) => void): void {
+    const { bytes, bounds } = page
+    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+    for (let i = 0; i < bounds.length; i += 3) {
+      const at = text.indexOf(closeBrace, bounds[i + 1])
+      if (startsWith(bytes, at, beforeRow)) rows.push(new StoredAnswer(page, i, at + beforeRow.length))
+      else other(keyOfState(bytes, bounds[i], bounds[i + 1]), decodeAnswer(bytes.subarray(bounds[i + 1], bounds[i + 2])))
+    }
+  }
+
+  get key(): string {
+    const { bytes, bounds } = this.#page
+    return keyOfState(bytes, bounds[this.#entry], bounds[this.#entry + 1])
+  }
+
+  /** As in a `FoundRow`. */
+  get row(): this {
+    return this
   }
 
   /** Returns a member's name in the form that `member` takes. */
@@ -67,9 +86,9 @@ export class StoredAnswer {
     return encoder.encode(`${JSON.stringify(name)}:`)
   }
 
-  /** Returns a member of `row`, or undefined if it has none. */
+  /** Returns a member of `members`, or undefined if it has none. */
   member(name: Uint8Array): unknown {
-    const bytes = this.#record
+    const { bytes } = this.#page
     for (let at = this.#start; bytes[at] === quote; ) {
       const isWanted = startsWith(bytes, at, name)
       const start = isWanted ? at + name.length : endOf(bytes, at) + 1
@@ -80,7 +99,7 @@ export class StoredAnswer {
     return undefined
   }
 
-  get row(): Readonly<Record<string, unknown>> {
+  get members(): Readonly<Record<string, unknown>> {
     return this.#answer.row!
   }
 
@@ -89,6 +108,7 @@ export class StoredAnswer {
   }
 
   get #answer(): RowAnswer {
-    return (this.#parsed ??= decodeAnswer(this.#record) as RowAnswer)
+    const { bytes, bounds } = this.#page
+    return (this.#parsed ??= decodeAnswer(bytes.subarray(bounds[this.#entry + 1], bounds[this.#entry + 2])) as RowAnswer)
   }
 }

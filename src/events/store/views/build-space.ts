@@ -4,8 +4,8 @@
  *
  * Not here: how builds come about (builder.ts), the keys (space-keys.ts).
  */
-import { successor } from '../../../base/index.ts'
-import type { Change, OrderedMap } from '../ordered-map.ts'
+import { joinBytes, successor } from '../../../base/index.ts'
+import type { Change, OrderedMap, PackedEntries } from '../ordered-map.ts'
 import type { EventParts } from './item.ts'
 import * as keys from './space-keys.ts'
 import type { KeyRecord, Progress, Snapshot } from './view-record.ts'
@@ -65,12 +65,16 @@ export class BuildSpace {
     return out
   }
 
-  /** Returns the keys after `behind` with their encoded records. */
-  async storedRecords(behind: string | undefined, limit: number): Promise<{ key: string; record: Uint8Array }[]> {
+  /** Returns the encoded records of the keys after `behind`. `keyOfState` decodes an entry's key. */
+  async storedRecords(behind: string | undefined, limit: number): Promise<PackedEntries[]> {
     const { to } = keys.kindRange(this.build, 's')
     const start = keys.stateKey(this.build, behind ?? '')
-    const found = await this.map.scan({ from: behind === undefined ? start : successor(start), to, limit })
-    return found.map(({ key, value }) => ({ key: keys.keyOfState(key), record: value }))
+    const options = { from: behind === undefined ? start : successor(start), to, limit }
+    if (this.map.scanPacked) return this.map.scanPacked(options)
+    return (await this.map.scan(options)).map(({ key, value }) => ({
+      bytes: joinBytes(key, value),
+      bounds: [0, key.length, key.length + value.length],
+    }))
   }
 
   /** Keys changed after a change's number, oldest change first, with what they are now. */

@@ -113,13 +113,12 @@ export function stateKey(build: number, key: string): Uint8Array {
   out.set(text, head)
   return out
 }
-export function keyOfState(bytes: Uint8Array): string {
+export function keyOfState(bytes: Uint8Array, start = 0, end = bytes.length): string {
   // A short ASCII key is made faster than the decoder is called.
   let key = ''
-  let at = head
-  if (bytes.length <= head + 12)
-    for (; at < bytes.length && bytes[at] < 0x80; at++) key += String.fromCharCode(bytes[at])
-  return at === bytes.length ? key : decoder.decode(bytes.subarray(head))
+  let at = start + head
+  if (end <= at + 12) for (; at < end && bytes[at] < 0x80; at++) key += String.fromCharCode(bytes[at])
+  return at === end ? key : decoder.decode(bytes.subarray(start + head, end))
 }
 
 export function keyedMark(build: number, kind: 'n' | 'k', key: string, mark: Mark): Uint8Array {

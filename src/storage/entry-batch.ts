@@ -24,26 +24,25 @@ export class SlabBatch implements EntryBatch {
   readonly valueEnd = new Int32Array(batchCapacity)
   readonly timestamps = new Float64Array(batchCapacity)
   acceptsColumns = false
-  isSequential = true
+  readonly isSequential = true
+  /** A column block whose entries have been written ahead of `count`: entry i is at i + `aheadShift`, up to entry `aheadEnd`. */
+  ahead: Slab | undefined = undefined
+  aheadShift = 0
+  aheadEnd = 0
 
   clear(): void {
     this.acceptsColumns = false
     this.count = 0
-    this.isSequential = true
+    this.ahead = undefined
     // Setting the length would call into V8's runtime, and free the array's memory.
     while (this.slabs.length > 0) this.slabs.pop()
   }
 
-  /** The number of a slab within this batch; entries come in runs, so it is nearly always the last one. */
+  /** Returns the slab number for the next entries. A slab that comes back after another gets a new one. */
   slabNumber(slab: Slab): number {
     const { slabs } = this
     const last = slabs.length - 1
     if (last >= 0 && slabs[last] === slab) return last
-    const index = slabs.indexOf(slab)
-    if (index >= 0) {
-      this.isSequential = false
-      return index
-    }
     slabs.push(slab)
     return slabs.length - 1
   }

@@ -216,11 +216,16 @@ export class MergeCursor implements EngineCursor {
     let [a, b] = this.#sources
     let stepA: Step = ROW
     let stepB: Step = ROW
-    while (out.count < limit && !this.#skips.isDue && (third === undefined || b.compareTo(third) < 0)) {
+    while (out.count < limit && !this.#skips.isDue) {
       const order = a.compareTo(b)
       // Of two that stand at one key the newer decides.
-      if (order > 0 || (order === 0 && b.priority < a.priority)) [a, b] = [b, a]
-      else if (order < 0) {
+      if (order > 0 || (order === 0 && b.priority < a.priority)) {
+        const first = b
+        b = a
+        a = first
+      }
+      if (third !== undefined && b.compareTo(third) >= 0) break
+      if (order !== 0) {
         stepA = a.drain(out, limit, b)
         if (stepA !== ROW) break
         a.noteKey(this.#prefix)

@@ -237,16 +237,14 @@ export class Run implements Slab {
    */
   gallop(i: number, end: number, key: DataView, keyStart: number, keyLength: number): number {
     const { words, prefix } = this
-    if (words === undefined) return this.#gallopKeys(i, end, key, keyStart, keyLength)
+    if (words === undefined) return this.#gallopKeys(i, end, key, keyStart, keyLength, 0)
     // As entry i is smaller, a key that does not begin as all entries do is behind them.
     if (keyLength < prefix || compareAt(this.view, this.start[i], prefix, key, keyStart, prefix) !== 0) return end
     const word = keyWord(key, keyStart, keyLength, prefix)
     const low = this.gallopWords(i, end, word)
+    if (low === end || words[low] !== word) return low
     // Of keys with the same word only the bytes tell.
-    if (low === end || words[low] !== word || this.compareKey(low, key, keyStart, keyLength) >= 0) return low
-    let same = low + 1
-    while (same < end && words[same] === word) same++
-    return this.#gallopKeys(low, same, key, keyStart, keyLength)
+    return this.#gallopKeys(low - 1, this.gallopWords(low, end, word + 1), key, keyStart, keyLength, prefix)
   }
 
   /** The first entry in (i, end) whose word is ≥ a word, `end` when there is none. */
@@ -270,24 +268,18 @@ export class Run implements Slab {
     return low
   }
 
-  #gallopKeys(i: number, end: number, key: DataView, keyStart: number, keyLength: number): number {
-    let step = 1
-    let low = i
-    let high = i + 1
-    while (high < end && this.compareKey(high, key, keyStart, keyLength) < 0) {
-      low = high
-      step <<= 1
-      high += step
-      if (step === 8 && this.compareKey(end - 1, key, keyStart, keyLength) < 0) return end
+  /** @param shared the bytes in which the key is known to agree with all entries */
+  #gallopKeys(i: number, end: number, key: DataView, keyStart: number, keyLength: number, shared: number): number {
+    const { view, start, info } = this
+    let low = i + 1
+    let high = end
+    // The step doubles until an entry is not smaller. From then on the range halves.
+    for (let step = 1; low < high; step *= 2) {
+      const at = Math.min(low + step - 1, (low + high) >>> 1)
+      if (compareAt(view, start[at], info[at] & keyLengthMask, key, keyStart, keyLength, shared) < 0) low = at + 1
+      else high = at
     }
-    if (high > end) high = end
-    low++
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.compareKey(middle, key, keyStart, keyLength) < 0) low = middle + 1
-      else high = middle
-    }
-    return low < end ? low : end
+    return low
   }
 }
 

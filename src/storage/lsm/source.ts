@@ -334,7 +334,7 @@ export class Source {
     const n = end - i < room ? end - i : room
     if (n <= 0) return
     if (run.columns === undefined) emitPlain(out, run, i, n)
-    else addStretch(out, run, i, i + n)
+    else addStretch(out, run, i, i + n, Math.min(this.#high, i + room))
     this.i = i + n
     this.#taken = true
   }

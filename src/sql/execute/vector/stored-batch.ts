@@ -83,7 +83,8 @@ export class StoredBatch extends Batch {
     this.#places = isDense ? valueStart.subarray(rows[0]) : takeIntegers(valueStart, rows, count, this.arena)
     for (let i = 0; i < count; ) {
       const current = slab[rows[i]]
-      for (let high = isSequential ? count : 0; i + 1 < high; ) {
+      const isLong = isSequential && i + 2 < count && slab[rows[i + 2]] === current
+      for (let high = isLong ? count : 0; i + 1 < high; ) {
         const middle = (i + high) >>> 1
         if (slab[rows[middle]] === current) i = middle
         else high = middle

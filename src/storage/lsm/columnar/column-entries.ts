@@ -9,6 +9,8 @@ import { readTuples } from './tuple-buffer.ts'
 
 /** Estimate: below this, a loop is faster than the calls that copy arrays. */
 const minCopiedEntries = 96
+/** Estimate: a block that alternates with another one has shorter stretches. */
+const minStretch = 16
 
 const positions = Int32Array.from({ length: maxBlockRows }, (_, i) => i)
 
@@ -45,8 +47,11 @@ export function rebuildEntry(keys: Slab, keyStart: number, keyEnd: number, row: 
   return { slab, start, end: (readTuples.at += keyLength + tuple.end - tuple.start) }
 }
 
-/** Adds the entries [from, to), none of which is a tombstone. */
-export function addStretch(out: SlabBatch, run: Run, from: number, to: number): void {
+/**
+ * Adds the entries [from, to), none of which is a tombstone. An update replaces one entry and leaves the next ones in their
+ * places, so those up to `limit` are copied at once, and their stretches need no further copy.
+ */
+export function addStretch(out: SlabBatch, run: Run, from: number, to: number, limit: number): void {
   if (!out.acceptsColumns || run.columns!.exceptions !== undefined) {
     for (let i = from; i < to; i++) addEntry(out, run, i)
     return
@@ -56,21 +61,28 @@ export function addStretch(out: SlabBatch, run: Run, from: number, to: number): 
   const number = out.slabNumber(run)
   let at = out.count
   out.count += to - from
-  if (to - from < minCopiedEntries) {
-    for (let i = from; i < to; i++, at++) {
-      slab[at] = number
-      keyStart[at] = start[i]
-      keyEnd[at] = valueEnd[i]
-      valueStart[at] = i
-      timestamps[at] = timestamp[i]
-    }
+  const isAhead = out.ahead === run && out.aheadShift === at - from && to <= out.aheadEnd
+  // After an insertion or a deletion, more are likely to follow.
+  const end = out.ahead === run || to - from < minStretch ? to : limit
+  if (isAhead || end - from >= minCopiedEntries) {
+    slab.fill(number, at, out.count)
+    if (isAhead) return
+    keyStart.set(start.subarray(from, end), at)
+    keyEnd.set(valueEnd.subarray(from, end), at)
+    valueStart.set(positions.subarray(from, end), at)
+    timestamps.set(timestamp.subarray(from, end), at)
+    out.ahead = run
+    out.aheadShift = at - from
+    out.aheadEnd = end
     return
   }
-  slab.fill(number, at, out.count)
-  keyStart.set(start.subarray(from, to), at)
-  keyEnd.set(valueEnd.subarray(from, to), at)
-  valueStart.set(positions.subarray(from, to), at)
-  timestamps.set(timestamp.subarray(from, to), at)
+  for (let i = from; i < to; i++, at++) {
+    slab[at] = number
+    keyStart[at] = start[i]
+    keyEnd[at] = valueEnd[i]
+    valueStart[at] = i
+    timestamps[at] = timestamp[i]
+  }
 }
 
 /** Adds up to `room` of the block's live entries in [from, to), without a look at the others. Returns where to continue. */

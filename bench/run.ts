@@ -23,6 +23,7 @@ Without flags, it runs the default suites and writes docs/benchmarks.md.
   --systems NAMES       Measures only these of ${ownSystems.join(', ')}.
   --rounds N            The number of rounds. The default is 3, and 1 for three nodes in a whole run of breadth.
   --seconds N           The length of each timed turn.
+  --cache MIB           The servers' block cache, or PostgreSQL's shared buffers.
   --smoke               Tiny sizes and one round, which only show that the suites work. Fixed schemas keep their size.
   --list                Lists the benchmarks, or with --only their cases.
   --help
@@ -41,6 +42,7 @@ const flags = {
   systems: { type: 'string' },
   rounds: { type: 'string' },
   seconds: { type: 'string' },
+  cache: { type: 'string' },
   smoke: { type: 'boolean' },
   list: { type: 'boolean' },
   help: { type: 'boolean' },
@@ -147,7 +149,7 @@ async function main(): Promise<void> {
   const program = names.find((name) => catalog[name].program !== undefined)
   if (positionals.length > 0 && (names.length > 1 || program === undefined))
     throw new UsageError(`unexpected argument '${positionals[0]}'. Select benchmarks with --only`)
-  const suiteFlag = (['against', 'smoke', 'systems', 'seconds'] as const).find((flag) => flag in values)
+  const suiteFlag = (['against', 'smoke', 'systems', 'seconds', 'cache'] as const).find((flag) => flag in values)
   if (program !== undefined && suiteFlag !== undefined)
     throw new UsageError(`--${suiteFlag} does not apply to ${program}, which is a program with flags of its own`)
   const [rounds, systems] = [positive('rounds', values.rounds), systemsOf(values.systems)]
@@ -159,6 +161,7 @@ async function main(): Promise<void> {
     rounds: rounds ?? (isSmoke ? 1 : 3),
     hasOwnRounds: rounds !== undefined,
     seconds,
+    cacheMiB: positive('cache', values.cache),
     systems,
     isSmoke,
     against,

@@ -24,6 +24,8 @@ export interface Plan {
   readonly hasOwnRounds: boolean
   /** Replaces the length of every turn. */
   readonly seconds?: number
+  /** Replaces the size of every server's cache. */
+  readonly cacheMiB?: number
   readonly isSmoke: boolean
   /** The time, as in `Date.now()`, at which the suite's processes are killed. */
   readonly deadline: number
@@ -188,7 +190,7 @@ export class Run {
     for (const side of this.sides(comparison.ours, comparison.peers))
       await this.measure(side, 'setup', async () => {
         const began = performance.now()
-        const system = cleanup.use(await startSystem(side.name, comparison.args?.(side), undefined, side.build))
+        const system = cleanup.use(await startSystem(side.name, comparison.args?.(side), this.plan.cacheMiB, side.build))
         ready.push({ side, system, state: await comparison.prepare(system, cleanup) })
         await settle(system, this.size(3000, 0))
         progress(system, 'was loaded', began)

@@ -1,6 +1,7 @@
 /** The suites whose cases are lists of statements in bench/apps. */
 import { breadth } from '../apps/breadth.ts'
 import { builds } from '../apps/builds.ts'
+import { cacheMisses } from '../apps/cache-misses.ts'
 import { captured } from '../apps/captured.ts'
 import { clinic } from '../apps/clinic.ts'
 import { events } from '../apps/events.ts'
@@ -29,6 +30,13 @@ export const largeChanges = statementSuite(() => [
   { ...oneNode, title: 'builds', cases: builds, warmSeconds: 0 },
   { ...bothSizes, title: 'writes', cases: writes, warmSeconds: 0 },
 ])
+
+export const pointReads = statementSuite((size) =>
+  [3, 12, 30].map((hashes) => ({
+    ...{ ...oneNode, title: `${32 * hashes} bytes`, cases: cacheMisses(size(64, 1), hashes) },
+    ...{ warmSeconds: 1.5, cacheMiB: 8 },
+  })),
+)
 
 export const largeTable = statementSuite((size) => {
   const workload = { ...oneNode, cases: events(size(5_000_000, 75_000)), warmSeconds: 0.7 }

@@ -70,7 +70,7 @@ export const functions: Suite = {
     await using cleanup = new AsyncDisposableStack()
     const servers: Server[] = []
     for (const side of run.sides(['standalone'], ['postgresql'])) {
-      const system = cleanup.use(await startSystem(side.name, [], undefined, side.build))
+      const system = cleanup.use(await startSystem(side.name, [], run.plan.cacheMiB, side.build))
       const connection = cleanup.use(await connectServer(system, run.plan.caseSeconds / 10))
       const isPeer = system.isPeer || side.against !== undefined
       for (const text of setup) await connection.query(text).catch((error) => isPeer || Promise.reject(error))

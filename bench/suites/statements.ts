@@ -101,7 +101,7 @@ export async function compareStatements(run: Run, workload: Workload): Promise<v
     let [system, connection] = [] as unknown as [System, Connection]
     const began = performance.now()
     const isReady = await run.measure(side, `${prefix}setup`, async () => {
-      system = cleanup.use(await startSystem(side.name, [], workload.cacheMiB, side.build))
+      system = cleanup.use(await startSystem(side.name, [], run.plan.cacheMiB ?? workload.cacheMiB, side.build))
       connection = cleanup.use(await (workload.connect?.(system) ?? connectServer(system, run.plan.caseSeconds - 1)))
     })
     if (!isReady) return

@@ -36,7 +36,7 @@ export const firstRequests: Suite = {
     run.alternate(run.sides(['standalone', 'three-nodes'], ['postgresql']), async (order) => {
       for (const side of order)
         await run.measure(side, 'tracker', async () => {
-          await using system = await startSystem(side.name, [], undefined, side.build)
+          await using system = await startSystem(side.name, [], run.plan.cacheMiB, side.build)
           await using load = await Load.deploy(system, tracker(run.size(500, 5)))
           return (await serve(load, run.seconds(5))).map((reading) => ({
             ...reading,

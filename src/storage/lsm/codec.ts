@@ -27,7 +27,7 @@ export { type Codec, codecs }
 export interface DecodedBlock {
   /** The block, or the part before its heap. A row block's are aligned to 8 if the section is, and may be written if it has a timestamp. */
   readonly bytes: Uint8Array
-  /** Decompresses the heap of a column block. */
+  /** Returns the heap of a column block, in memory of its own. */
   readonly heap?: (() => Uint8Array) | undefined
   /** Replaces all of the block's own timestamps. */
   readonly timestamp?: number | undefined
@@ -184,8 +184,15 @@ export function decodeStored(body: Uint8Array, codecByte: number, rawBytes: numb
   }
 }
 
+/** Returns a copy that shares its memory with no other array. */
+export function ownCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
+}
+
 function decompress(stored: Uint8Array, codec: Codec, rawBytes: number): Uint8Array {
-  if (codec === 'none') return stored
+  if (codec === 'none') return ownCopy(stored)
   const out = codec === 'zstd' ? zstdDecompress(stored, rawBytes) : nativeCodec(codec).uncompressSync(stored)
   // Blocks are read through typed arrays: eight-byte alignment is owed to them.
   return out.byteOffset % 8 === 0 ? out : Uint8Array.from(out)

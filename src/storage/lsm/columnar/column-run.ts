@@ -3,7 +3,7 @@
  *
  *   stored block │ unpacked arrays │ summary │ timestamps │ key words │ key starts │ key info │ live entries │ keys
  *
- * The expanded block is one piece of memory, so threads can share it. It omits the arrays that hold nothing particular to it.
+ * A large heap stays in the memory that it was decompressed to, unless threads share the block. The expanded block omits the arrays that hold nothing particular to it.
  */
 import { getOrInsert, knobs } from '../../../base/index.ts'
 import type { StringColumn } from '../../column-block.ts'
@@ -68,19 +68,19 @@ function viewOf(bytes: Uint8Array): DataView {
 }
 
 /**
- * Expands a block into memory of its own, and opens it.
- * @param defersHeap for a block that no cache holds: its heap is decompressed when it is first needed
+ * Expands a block and opens it.
+ * @param use a block that no cache holds decompresses its heap when that is first needed, and a shared one is one piece of memory
  */
-export function expandColumns({ bytes: stored, heap, timestamp }: DecodedBlock, defersHeap: boolean): Run {
-  const isDeferred = defersHeap && heap !== undefined
+export function expandColumns({ bytes: stored, heap, timestamp }: DecodedBlock, use: 'scan' | 'cache' | 'share'): Run {
+  const isApart = use !== 'share' && heap !== undefined
   const storedView = viewOf(stored)
-  const parts = partsOf(storedView, isDeferred ? stored.length : storedView.getInt32(header.storedBytes, true))
-  const bytes = isDeferred ? scanned.take(parts.end) : Buffer.allocUnsafeSlow(parts.end)
+  const parts = partsOf(storedView, isApart ? stored.length : storedView.getInt32(header.storedBytes, true))
+  const bytes = isApart && use === 'scan' ? scanned.take(parts.end) : Buffer.allocUnsafeSlow(parts.end)
   bytes.set(stored)
-  if (heap !== undefined && !isDeferred) bytes.set(heap(), stored.length)
+  if (heap !== undefined && !isApart) bytes.set(heap(), stored.length)
   const view = viewOf(bytes)
   if (timestamp !== undefined) view.setFloat64(header.newest, timestamp, true)
-  const run = runOver(bytes, view, parts, isDeferred ? heap : undefined)
+  const run = runOver(bytes, view, parts, isApart ? heap : undefined)
   const { count, info } = run
   const headBytes = view.getUint8(header.headBytes)
   const head = view.getInt32(header.keysAt, true)
@@ -110,7 +110,13 @@ export function expandColumns({ bytes: stored, heap, timestamp }: DecodedBlock, 
   run.setWords(run.words, parts.starts === 0 ? headBytes : 0)
   view.setUint16(parts.summary + summary.prefix, run.prefix, true)
   view.setUint8(parts.summary + summary.isEvenlySpaced, run.isEvenlySpaced ? 1 : 0)
-  return finish(run, bytes, view, parts)
+  finish(run, bytes, view, parts)
+  if (isApart && use === 'cache') {
+    const { buffer, length } = run.columns!.openHeap().bytes
+    run.size += length
+    run.extraBytes += buffer.byteLength
+  }
+  return run
 }
 
 /** Opens a copy of an expanded block. It must be aligned to 8. */

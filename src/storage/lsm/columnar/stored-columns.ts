@@ -15,7 +15,7 @@ import { writeArray } from './column-writer.ts'
 import { keyTimeAt, readFixed } from './fixed-values.ts'
 import { decodeNumbers } from './number-codec.ts'
 import { TupleBuffer } from './tuple-buffer.ts'
-import { copyString, type TupleWriter, tupleWriter, writeString } from './tuple-writer.ts'
+import { type BlockBytes, copyString, type TupleWriter, tupleWriter, writeString } from './tuple-writer.ts'
 
 const zeroCodes = new Uint8Array(maxBlockRows)
 const unpacked = new Float64Array(maxBlockRows + 1)
@@ -31,8 +31,11 @@ function element(view: DataView, array: number, width: number, i: number): numbe
       : view.getUint32(array + 4 * i, true)
 }
 
-export class StoredColumns implements ColumnBlock {
-  #view: DataView
+/** The `heapAt` of a block that is in one piece. */
+const noHeap = 2 ** 30 - 1
+
+export class StoredColumns implements ColumnBlock, BlockBytes {
+  readonly #view: DataView
   readonly #columnCount: number
   readonly #isPacked: boolean
   readonly #stamps: NumberColumn | undefined
@@ -45,9 +48,11 @@ export class StoredColumns implements ColumnBlock {
   readonly exceptions: Uint8Array | undefined
   /** The entries that are neither tombstones nor older versions. Undefined if that is all of them. */
   live: Uint16Array | undefined = undefined
-  #slab: Slab
-  /** Set while the block lacks its heap. */
-  #heap: (() => Uint8Array) | undefined
+  readonly head: Slab
+  readonly heapAt: number
+  heap: Slab | undefined = undefined
+  /** Set until the heap is first needed. */
+  #loadHeap: (() => Uint8Array) | undefined
   readonly #run: Run
   #columns: (NumberColumn | StringColumn | undefined)[] | undefined
 
@@ -56,13 +61,14 @@ export class StoredColumns implements ColumnBlock {
    * @param heap returns the block's heap, if `bytes` has only the part before it
    */
   constructor(bytes: Uint8Array, view: DataView, run: Run, heap?: () => Uint8Array) {
-    this.#heap = heap
+    this.#loadHeap = heap
+    this.heapAt = heap === undefined ? noHeap : view.getInt32(header.heapAt, true)
     this.#view = view
     this.#columnCount = view.getUint16(header.columns, true)
     this.#isPacked = view.getUint32(header.unpackedBytes) !== 0
     this.layout = view.getUint16(header.layout, true)
     this.longestEntry = view.getUint32(header.longestEntry, true)
-    this.#slab = { bytes, view, columns: undefined }
+    this.head = { bytes, view, columns: undefined }
     this.#run = run
     const hasStamps = view.getFloat64(descriptors.stamps + field.max, true) > 0
     this.#stamps = hasStamps ? (this.open(descriptors.stamps) as NumberColumn) : undefined
@@ -102,15 +108,16 @@ export class StoredColumns implements ColumnBlock {
     return kinds
   }
 
-  /** The expanded block, for `openColumns`. It must have been expanded with its heap. */
+  /** The expanded block, for `openColumns`. It must be in one piece. */
   get expanded(): Uint8Array {
-    return this.#slab.bytes
+    return this.head.bytes
   }
 
   /** The block as an SSTable has it, before compression. */
   get stored(): Uint8Array {
-    if (this.#heap !== undefined) this.#addHeap()
-    return this.#slab.bytes.subarray(0, this.#view.getUint32(header.storedBytes, true))
+    const { bytes } = this.head
+    if (this.heapAt === noHeap) return bytes.subarray(0, this.#view.getUint32(header.storedBytes, true))
+    return Buffer.concat([bytes.subarray(0, this.heapAt), this.openHeap().bytes])
   }
 
   column(position: number): NumberColumn | StringColumn {
@@ -119,8 +126,8 @@ export class StoredColumns implements ColumnBlock {
   }
 
   cell(position: number, row: number): Cell | null {
-    // Opening a column unpacks it, or fetches its strings.
-    if (this.#heap !== undefined || this.#isPacked) this.column(position)
+    // Opening a column unpacks it.
+    if (this.#isPacked) this.column(position)
     const view = this.#view
     const descriptor = descriptors.columns + position * descriptorBytes
     const nullsAt = view.getInt32(descriptor + field.nullsAt, true)
@@ -141,8 +148,9 @@ export class StoredColumns implements ColumnBlock {
     const string = encoding === columnEncodings.strings ? row : valuesAt === 0 ? 0 : element(view, valuesAt, width, row)
     const boundsAt = view.getInt32(descriptor + field.boundsAt, true)
     const boundsWidth = view.getUint8(descriptor + field.boundsWidth)
-    const offset = view.getInt32(descriptor + field.stringsAt, true)
-    cell.slab = this.#slab
+    const at = view.getInt32(descriptor + field.stringsAt, true)
+    const offset = at < this.heapAt ? at : at - this.heapAt
+    cell.slab = at < this.heapAt ? this.head : this.openHeap()
     cell.start = offset + element(view, boundsAt, boundsWidth, string)
     cell.end = offset + element(view, boundsAt, boundsWidth, string + 1)
     return cell
@@ -174,9 +182,9 @@ export class StoredColumns implements ColumnBlock {
   /** Writes the value of an entry that is no tombstone, and returns its end. */
   writeValue(row: number, to: Slab, start: number): number {
     if (this.exceptions !== undefined && this.exceptions[row] !== 0)
-      return writeString(this.#slab, descriptors.exceptions, row, to, start)
+      return writeString(this, descriptors.exceptions, row, to, start)
     const writer = this.#writer ?? this.#prepareWriter()
-    const end = writer(this.#slab, row, to, start)
+    const end = writer(this, row, to, start)
     to.view.setUint16(start, this.layout)
     const stamps = this.#stamps
     const stamp = stamps === undefined ? 0 : stamps.base + (stamps.values === undefined ? 0 : stamps.values[row])
@@ -188,7 +196,6 @@ export class StoredColumns implements ColumnBlock {
   /** Returns the views of the column with this descriptor. */
   open(descriptor: number): NumberColumn | StringColumn {
     if (this.#isPacked) this.#unpack(descriptor)
-    if (this.#heap !== undefined && this.#isInHeap(descriptor)) this.#addHeap()
     const view = this.#view
     const { count } = this.#run
     const width = view.getUint8(descriptor + field.width)
@@ -203,6 +210,7 @@ export class StoredColumns implements ColumnBlock {
     }
     const size = view.getUint16(descriptor + field.size, true)
     const bounds = this.#array(descriptor + field.boundsAt, view.getUint8(descriptor + field.boundsWidth), size + 1)
+    const at = view.getInt32(descriptor + field.stringsAt, true)
     return {
       isNumbers: false,
       nulls,
@@ -211,8 +219,8 @@ export class StoredColumns implements ColumnBlock {
           ? undefined
           : ((values as StringColumn['codes']) ?? zeroCodes.subarray(0, count)),
       size,
-      slab: this.#slab,
-      offset: view.getInt32(descriptor + field.stringsAt, true),
+      slab: at < this.heapAt ? this.head : this.openHeap(),
+      offset: at < this.heapAt ? at : at - this.heapAt,
       bounds: bounds as StringColumn['bounds'],
     }
   }
@@ -220,7 +228,7 @@ export class StoredColumns implements ColumnBlock {
   #array(pointer: number, width: number, count: number): NumberColumn['values'] {
     const offset = this.#view.getInt32(pointer, true)
     if (offset === 0) return undefined
-    const { buffer, byteOffset } = this.#slab.bytes
+    const { buffer, byteOffset } = this.head.bytes
     if (width === 1) return new Uint8Array(buffer, byteOffset + offset, count)
     if (width === 2) return new Uint16Array(buffer, byteOffset + offset, count)
     if (width === 4) return new Uint32Array(buffer, byteOffset + offset, count)
@@ -231,28 +239,25 @@ export class StoredColumns implements ColumnBlock {
   needsHeap(columns: ColumnsRead | undefined): boolean {
     const isInHeap = (position: number): boolean =>
       position < this.#columnCount && this.#isInHeap(descriptors.columns + position * descriptorBytes)
-    return this.#heap !== undefined && (columns?.[this.layout]?.some(isInHeap) ?? true)
+    return this.#loadHeap !== undefined && (columns?.[this.layout]?.some(isInHeap) ?? true)
   }
 
   #isInHeap(descriptor: number): boolean {
     const view = this.#view
     if (view.getUint8(descriptor + field.encoding) === columnEncodings.numbers) return false
-    return view.getInt32(descriptor + field.stringsAt, true) >= view.getInt32(header.heapAt, true)
+    return view.getInt32(descriptor + field.stringsAt, true) >= this.heapAt
   }
 
-  /** Continues with a whole copy of the stored block. The views of the first copy stay valid. */
-  #addHeap(): void {
-    const heapAt = this.#view.getInt32(header.heapAt, true)
-    const bytes = Buffer.allocUnsafeSlow(this.#view.getInt32(header.storedBytes, true))
-    bytes.set(this.#slab.bytes.subarray(0, heapAt))
-    bytes.set(this.#heap!(), heapAt)
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-    this.#slab = { bytes, view: this.#view, columns: undefined }
-    this.#heap = undefined
+  /** Returns the heap of a block that is in two pieces. The first call decompresses it. */
+  openHeap(): Slab {
+    if (this.heap !== undefined) return this.heap
+    const bytes = this.#loadHeap!()
+    this.#loadHeap = undefined
+    return (this.heap = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), columns: undefined })
   }
 
   #prepareWriter(): TupleWriter {
-    if (this.#heap !== undefined) this.#addHeap()
+    if (this.#loadHeap !== undefined) this.openHeap()
     for (let position = 0; this.#isPacked && position < this.#columnCount; position++)
       if (this.#columns?.[position] === undefined) this.#unpack(descriptors.columns + position * descriptorBytes)
     return (this.#writer = tupleWriter(this.#kinds()))

@@ -7,8 +7,15 @@ import { columnWidths, copyBytes, RowLayout, writeShortNumeric } from '../../../
 import type { Slab, StoredKind } from '../../engine.ts'
 import { columnEncodings, descriptorBytes, descriptors, field, powersOfTen } from './column-format.ts'
 
+/** The bytes of a column block. Those from `heapAt` on are in `heap`, which begins there. */
+export interface BlockBytes {
+  readonly head: Slab
+  readonly heapAt: number
+  readonly heap: Slab | undefined
+}
+
 /** Writes a row's tuple at `start`, without its layout id and stamp, and returns its end. */
-export type TupleWriter = (block: Slab, row: number, to: Slab, start: number) => number
+export type TupleWriter = (block: BlockBytes, row: number, to: Slab, start: number) => number
 
 /** Format: a copy may read and write this many bytes beyond its end. */
 export const copySlackBytes = 8
@@ -40,8 +47,8 @@ function numberCode(descriptor: string, isWide: boolean): string {
 }
 
 /** Copies a row's string from the column with this descriptor, and returns its end. */
-export function writeString(block: Slab, descriptor: number, row: number, to: Slab, at: number): number {
-  const { view } = block
+export function writeString(block: BlockBytes, descriptor: number, row: number, to: Slab, at: number): number {
+  const { view } = block.head
   let code = row
   if (view.getUint8(descriptor + field.encoding) === columnEncodings.dictionary) {
     const width = view.getUint8(descriptor + field.width)
@@ -58,7 +65,9 @@ export function writeString(block: Slab, descriptor: number, row: number, to: Sl
     from = view.getInt32(bounds + 4 * code, true)
     length = view.getInt32(bounds + 4 * code + 4, true) - from
   }
-  copyString(block, view.getInt32(descriptor + field.stringsAt, true) + from, length, to, at)
+  const strings = view.getInt32(descriptor + field.stringsAt, true)
+  if (strings < block.heapAt) copyString(block.head, strings + from, length, to, at)
+  else copyString(block.heap!, strings - block.heapAt + from, length, to, at)
   return at + length
 }
 
@@ -108,7 +117,7 @@ export function tupleWriter(kinds: readonly StoredKind[]): TupleWriter {
   const layout = layoutOfKinds(0, kinds)
   const bitmap = Array.from({ length: layout.bitmapEnd - 2 }, (_, at) => `out.setUint8(start + ${2 + at}, 0)`)
   const code = `return function writeTuple(block, row, to, start) {
-    const view = block.view, out = to.view
+    const view = block.head.view, out = to.view
     let end = start + ${layout.variableStart}, head = 0, width = 0, array = 0, value = 0
     ${[...bitmap, ...kinds.map((kind, position) => columnCode(kind, position, layout))].join('\n')}
     return end

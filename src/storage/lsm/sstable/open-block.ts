@@ -7,17 +7,17 @@ import type { Run } from '../run.ts'
 import { blockEntries, blockForScan, openBlock } from './block.ts'
 
 export function openDecoded(block: DecodedBlock): Run {
-  return isColumnBlock(block.bytes) ? expandColumns(block, false) : openBlock(rowsOf(block))
+  return isColumnBlock(block.bytes) ? expandColumns(block, 'cache') : openBlock(rowsOf(block))
 }
 
 /** As `openDecoded`, for a block that is read once and is not cached. */
 export function openForScan(block: DecodedBlock): Run {
-  return isColumnBlock(block.bytes) ? expandColumns(block, true) : blockForScan(rowsOf(block))
+  return isColumnBlock(block.bytes) ? expandColumns(block, 'scan') : blockForScan(rowsOf(block))
 }
 
 /** Returns the form in which threads share a block. */
 export function expandBlock(block: DecodedBlock): Uint8Array {
-  return isColumnBlock(block.bytes) ? expandColumns(block, false).columns!.expanded : rowsOf(block)
+  return isColumnBlock(block.bytes) ? expandColumns(block, 'share').columns!.expanded : rowsOf(block)
 }
 
 export function openExpanded(expanded: Uint8Array): Run {

@@ -12,7 +12,7 @@ import { getSafe } from '../../../encoding/index.ts'
 import type { File, Io } from '../../../io/index.ts'
 import { ColdFile } from '../../cold/cold-file.ts'
 import type { SharedTable } from '../../engine-view.ts'
-import { type DecodedBlock, deferSection, tableCorrupted } from '../codec.ts'
+import { type DecodedBlock, deferSection, ownCopy, tableCorrupted } from '../codec.ts'
 import { alignTo, isColumnBlock } from '../columnar/column-format.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
 import { type BoundView, commonPrefix, compareAt, keyWord } from '../order.ts'
@@ -366,9 +366,7 @@ export class TableFile {
       // A row block is opened in place, and must not hold on to other bytes.
       const isOwn = blocks.offsets.length === 1 && blocks.bytes.buffer.byteLength <= this.index.stored[block]
       if (isOwn || raw.bytes.buffer !== blocks.bytes.buffer || isColumnBlock(raw.bytes)) return raw
-      const bytes = allocate(raw.bytes.length)
-      bytes.set(raw.bytes)
-      return { bytes, heap: undefined, timestamp: raw.timestamp }
+      return { bytes: ownCopy(raw.bytes), heap: undefined, timestamp: raw.timestamp }
     } catch (error) {
       if (isCorruption(error)) this.damagedBlocks.add(block)
       throw error
@@ -544,8 +542,8 @@ async function readParts(file: File, number: number, size: number): Promise<Tabl
   return {
     keyCounts,
     hasShapes: view.getUint32(8, true) >= tableVersions.columns,
-    index: openIndex(Uint8Array.from(section(indexAt))),
-    filter: Uint8Array.from(section(filterAt)),
+    index: openIndex(section(indexAt)),
+    filter: section(filterAt),
     lastKey,
   }
 }

@@ -83,7 +83,11 @@ const optionalSuites: Suites = {
     async () => (await applications()).largeTable,
     /geometric mean|MiB: 50,000 rows by an index(: warm)?;/,
   ],
-  'cache-misses': [240, 'Point reads of narrow and wide rows that miss the cache', async () => (await applications()).pointReads],
+  'cache-misses': [
+    240,
+    'Point reads of narrow and wide rows that miss the cache',
+    async () => (await applications()).pointReads,
+  ],
   'imports-large': [
     1500,
     'COPY and lattice import of 5,000,000 rows',

@@ -190,7 +190,9 @@ export class Run {
     for (const side of this.sides(comparison.ours, comparison.peers))
       await this.measure(side, 'setup', async () => {
         const began = performance.now()
-        const system = cleanup.use(await startSystem(side.name, comparison.args?.(side), this.plan.cacheMiB, side.build))
+        const system = cleanup.use(
+          await startSystem(side.name, comparison.args?.(side), this.plan.cacheMiB, side.build),
+        )
         ready.push({ side, system, state: await comparison.prepare(system, cleanup) })
         await settle(system, this.size(3000, 0))
         progress(system, 'was loaded', began)

@@ -42,7 +42,10 @@ interface Source {
 const decoder = new TextDecoder()
 
 /** An event's JSON text, or an object from a view. A merged row has its cells, which hold the text of its values. */
-export type RowText = Uint8Array | StoredAnswer | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
+export type RowText =
+  | Uint8Array
+  | StoredAnswer
+  | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
 
 export interface FoundRow {
   readonly key: string
@@ -191,7 +194,10 @@ export class RowJson {
       const text = plainText(value, m)
       try {
         if (value === undefined) into[number - 1] = m.missing
-        else if (value === null && own(object instanceof StoredAnswer ? object.members : object, m.exactName) === undefined)
+        else if (
+          value === null &&
+          own(object instanceof StoredAnswer ? object.members : object, m.exactName) === undefined
+        )
           into[number - 1] = null
         else if (text !== undefined) into[number - 1] = m.type.parse(text, m.column.typmod, this.#context)
         else into[number - 1] = this.#read((sources ??= textsOf(row).map(toSource)), m)

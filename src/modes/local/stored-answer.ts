@@ -61,13 +61,18 @@ export class StoredAnswer {
   }
 
   /** Adds a page's rows to `rows`. Any other record goes to `other`, with its parsed answer. */
-  static addAll(page: PackedEntries, rows: { push(row: StoredAnswer): void }, other: (key: string, answer: unknown) => void): void {
+  static addAll(
+    page: PackedEntries,
+    rows: { push(row: StoredAnswer): void },
+    other: (key: string, answer: unknown) => void,
+  ): void {
     const { bytes, bounds } = page
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
     for (let i = 0; i < bounds.length; i += 3) {
       const at = text.indexOf(closeBrace, bounds[i + 1])
       if (startsWith(bytes, at, beforeRow)) rows.push(new StoredAnswer(page, i, at + beforeRow.length))
-      else other(keyOfState(bytes, bounds[i], bounds[i + 1]), decodeAnswer(bytes.subarray(bounds[i + 1], bounds[i + 2])))
+      else
+        other(keyOfState(bytes, bounds[i], bounds[i + 1]), decodeAnswer(bytes.subarray(bounds[i + 1], bounds[i + 2])))
     }
   }
 
@@ -109,6 +114,8 @@ export class StoredAnswer {
 
   get #answer(): RowAnswer {
     const { bytes, bounds } = this.#page
-    return (this.#parsed ??= decodeAnswer(bytes.subarray(bounds[this.#entry + 1], bounds[this.#entry + 2])) as RowAnswer)
+    return (this.#parsed ??= decodeAnswer(
+      bytes.subarray(bounds[this.#entry + 1], bounds[this.#entry + 2]),
+    ) as RowAnswer)
   }
 }

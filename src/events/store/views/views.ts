@@ -11,7 +11,7 @@
 import { DbError, Mutex } from '../../../base/index.ts'
 import type { Clock, Tasks } from '../../../io/ports.ts'
 import type { EventStore } from '../event-store.ts'
-import type { OrderedMap } from '../ordered-map.ts'
+import type { OrderedMap, PackedEntries } from '../ordered-map.ts'
 import { BuildSpace } from './build-space.ts'
 import type { BuildLimits } from './builder.ts'
 import { viewFromDefinition } from './definition.ts'
@@ -133,7 +133,7 @@ export interface Views {
   /** Keys with answers, in the order of their UTF-8. A view of one state has the key ''. Errors as of `get`. */
   entries(name: string, options: EntriesOptions & ReadOptions): Promise<{ key: string; value: unknown }[]>
   /** As `entries`, but returns the stored key records (view-record.ts), also of keys without an answer. */
-  records(name: string, behind: string | undefined, limit: number): Promise<{ key: string; record: Uint8Array }[]>
+  records(name: string, behind: string | undefined, limit: number): Promise<PackedEntries[]>
   /**
    * What `get` would have answered. What is erased today counts as never received. Costs a fold from the nearest
    * snapshot that nothing later has come before. Errors: those of `get`; position_unknown; raise_exception (the view's code

@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { type Client, open } from '../../src/client/index.ts'
+import { EntryReader } from '../../src/sql/execute/scan/entry-reader.ts'
+import { IndexScan } from '../../src/sql/execute/scan/index-scan.ts'
 import { int4Oid, numericOid, textOid } from '../../src/sql/types/oids.ts'
 import { builtinType } from '../../src/sql/types/registry.ts'
 import { StoredColumns } from '../../src/storage/lsm/columnar/stored-columns.ts'
@@ -50,6 +52,33 @@ test('a function of a dictionary column runs for its entries, and sums and keys 
   assert.equal(await value('select count(distinct note), sum(price * 2) > 0 from sale'), `${rows},true`)
   assert.ok(texts.callCount() < rows / 20, `${texts.callCount()} texts`)
   assert.equal(numerics.callCount(), 0)
+})
+
+test('an index-only scan gives vectors, and fetches only the rows whose entries lack their INCLUDE columns', async (t) => {
+  await using tx = await db.begin()
+  await tx.script(`create table covered (id int8 primary key, name text, at date, rank int2, ratio float8, extra text);
+    insert into covered select g, nullif('n' || g % 50, 'n7'), date '2001-01-01' - g % 9, g % 5 - 2, nullif(g % 8, 3) / 4.0,
+      case when g % 500 = 0 then repeat(md5(g::text), 70) when g % 3 > 0 then 'e' || g % 11 end from generate_series(-2000, 1999) g;
+    create index on covered (name, at desc, rank) include (extra, ratio); analyze covered`)
+  const query = `select name, min(at), sum(rank), sum(id), sum(ratio), count(extra), max(length(extra)) from covered
+    where name > 'n' group by 1 order by 1`
+  await tx.query('set local enable_indexscan = off')
+  const expected = (await tx.query(query)).rows
+  await tx.script('set local enable_indexscan = on; set local enable_seqscan = off')
+  assert.match(JSON.stringify((await tx.query(`explain ${query}`)).rows), /Index Only Scan/)
+  const singles = t.mock.method(IndexScan.prototype, 'next').mock
+  const covers = t.mock.method(EntryReader.prototype, 'covers').mock
+  assert.deepEqual((await tx.query(query)).rows, expected)
+  assert.equal(singles.callCount(), 0)
+  assert.equal(covers.calls.filter(({ result }) => !result).length, 8)
+})
+
+test('a scan of a quorum table compares texts without decoding them', async (t) => {
+  await db.query("create table spread (id int primary key, region text) with (replication = 'quorum')")
+  await db.query("insert into spread select g, nullif('region ' || g % 4, 'region 0') from generate_series(1, 4000) g")
+  const texts = t.mock.method(builtinType(textOid), 'decode').mock
+  assert.equal(await value('select count(distinct region) as regions, count(region) from spread'), '3,3000')
+  assert.ok(texts.callCount() < 100, `${texts.callCount()} texts`)
 })
 
 test('a function of a few integers runs for each of them, and ranges come before other safe tests', async (t) => {

@@ -13,7 +13,6 @@ import {
 } from '../../replication/quorum/index.ts'
 import { KeyCodec, type TableAccess } from '../../sql/execute/tables.ts'
 import type { Type, Value } from '../../sql/types/type.ts'
-import { PlainRow, type Row } from './plain-rows.ts'
 import { type QuorumTable, quorumTable } from './quorum-table.ts'
 
 export const maxKeyBytes = 4096
@@ -142,26 +141,6 @@ export class RowCodec {
     // A row may be older than its counter.
     if (this.table.counters.size > 0)
       for (const column of this.table.counters) if (registers[column] !== undefined) into[registers[column]] ??= 0
-  }
-
-  /** As `decode`, for one column. */
-  columnOf(row: Row, wanted: number): Value {
-    if (!(row instanceof PlainRow) || this.table.counters.size > 0) {
-      const [registers, into]: [(number | undefined)[], Value[]] = [[], [null]]
-      registers[wanted] = 0
-      this.decode(row.record, registers, into)
-      return into[0]
-    }
-    for (let { bytes, cellsStart: at, end } = row; at < end; ) {
-      let column = 0
-      let length = 0
-      for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) column |= ((byte = bytes[at++]) & 0x7f) << shift
-      for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) length |= ((byte = bytes[at++]) & 0x7f) << shift
-      if (column === wanted)
-        return length === 0 ? null : this.access.types[column - 1].decode(bytes, at, at + length - 1)
-      if (length > 0) at += length - 1
-    }
-    return this.access.missing[wanted - 1]
   }
 
   /** Returns the row by attribute number − 1. */

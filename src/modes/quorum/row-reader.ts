@@ -24,6 +24,7 @@ import {
   shardPart,
   tableSpan,
 } from '../../replication/quorum/index.ts'
+import { slabOf } from '../../storage/index.ts'
 import { PlainRow, type Row } from './plain-rows.ts'
 import type { QuorumSession } from './quorum-session.ts'
 import type { QuorumTable } from './quorum-table.ts'
@@ -189,9 +190,10 @@ export class RowReader {
     const rows: Row[] = []
     if (head !== undefined) this.#take(head.key, head.record, undefined, rows)
     let newest = 0
+    const page = slabOf(encoded)
     for (const read = new ByteReader(encoded); !read.done; ) {
       // A partition's record has no live base, so it is never a plain row.
-      const row = this.#ranges.length === 0 ? PlainRow.read(read, this.#nowMicros) : undefined
+      const row = this.#ranges.length === 0 ? PlainRow.read(page, read, this.#nowMicros) : undefined
       if (row === undefined) this.#take(read.block(), read.block(), undefined, rows)
       else {
         newest = Math.max(newest, row.timestamp)

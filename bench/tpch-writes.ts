@@ -55,7 +55,7 @@ for (let round = 0; round < options.number('rounds', 3); round++) {
   await using writer = await connectServer(system, 300)
   for (let run = 0; run < warmingRuns; run++) await timeQueries(reader)
   quiet.push(await timeQueries(reader))
-  // Beside writes, the queries move to a worker thread, which has its own code and cache.
+  // The session has one thread, so the queries share the main thread with the writer.
   first.push(await whileWriting(writer, () => timeQueries(reader)))
   for (let run = 1; run < warmingRuns; run++) await whileWriting(writer, () => timeQueries(reader))
   for (const [table, [key, column]] of Object.entries(changed))

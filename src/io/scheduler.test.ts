@@ -46,6 +46,7 @@ function machine() {
   return {
     scheduler,
     taskOf,
+    pause: (micros: number) => (now += micros),
     slice,
     run,
     long,
@@ -76,6 +77,22 @@ for (const anticipation of [true, false])
       await m.turns(100, () => m.run(client, 100))
       assert.equal(probeCounts.has('anticipation'), anticipation)
     }))
+
+test('long work does not wait for a client that pauses before each statement', async () => {
+  using m = machine()
+  const client = m.taskOf(2)
+  const paced = () => {
+    m.pause(5000)
+    m.run(client, 100)
+  }
+  m.long(1)
+  await m.turns(20, paced)
+  probeCounts.clear()
+  await m.turns(100, paced)
+  assert.equal(probeCounts.has('anticipation'), false)
+  await m.turns(100, () => m.run(client, 100))
+  assert.equal(probeCounts.has('anticipation'), true)
+})
 
 test('on a crowded machine, long work keeps to an eighth', async () => {
   using m = machine()

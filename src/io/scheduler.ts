@@ -18,6 +18,8 @@ const maxDebtMicros = 2_000
 /** A thread counts as contended for this long after a short statement. */
 const contentionMicros = 500_000
 const anticipationMs = 1
+/** Estimate: a client that has paused before this many statements in a row will pause again. */
+const maxLateRequests = 8
 /** Tasks that hold more memory overtake a task for at most this long. */
 const maxMemoryWaitMicros = 2_000_000
 const backgroundWeight = defaultWeight / 2
@@ -68,6 +70,8 @@ export class Scheduler {
   #shortAt = Number.NEGATIVE_INFINITY
   #shortTask: Task | undefined
   #otherShortAt = Number.NEGATIVE_INFINITY
+  /** When a short statement last ran whose client may send its next one at once. */
+  #promptAt = Number.NEGATIVE_INFINITY
   /** When work outside the scheduler, such as Raft's or an embedding program's, last delayed a turn. */
   #foreignAt = Number.NEGATIVE_INFINITY
   #suspendedAt = 0
@@ -172,6 +176,11 @@ export class Scheduler {
     this.#running = task
     this.#runningSince = this.clock.monotonicMicros()
     task.deadline = this.#runningSince + task.leftMicros
+    if (!Number.isNaN(task.idleSince)) {
+      // A timer may take twice its delay.
+      task.lateRequests = this.#runningSince - task.idleSince < 2000 * anticipationMs ? 0 : task.lateRequests + 1
+      task.idleSince = Number.NaN
+    }
     // The next turn ends the slice of a task that awaits something without suspending.
     if (task.owner.isBackground) this.#requestTurn()
   }
@@ -205,7 +214,13 @@ export class Scheduler {
     this.#dispatch()
   }
 
+  finish(task: Task): void {
+    this.suspend(task)
+    task.idleSince = this.#suspendedAt
+  }
+
   #noteShort(task: Task, now: number, micros: number): void {
+    if (task.lateRequests < maxLateRequests) this.#promptAt = now
     if (this.#shortTask !== task) this.#otherShortAt = this.#shortAt
     this.#shortTask = task
     this.#shortAt = now
@@ -284,7 +299,8 @@ export class Scheduler {
     const waiter = this.#nextLong(now)
     const sinceShort = now - this.#shortBeside(waiter.task)
     const credit = this.#creditOf(now)
-    if (knobs.anticipation && credit < 0 && (this.isCrowded || sinceShort < anticipationMs * 1000)) {
+    const isExpected = Math.max(sinceShort, now - this.#promptAt) < anticipationMs * 1000
+    if (knobs.anticipation && credit < 0 && (this.isCrowded || isExpected)) {
       probe('anticipation')
       this.#anticipating ??= this.#tasks.after(anticipationMs, () => {
         this.#anticipating = undefined

@@ -27,6 +27,10 @@ export class Task {
   deadline = 0
   /** The rest of its slice while it is suspended. */
   leftMicros = knobs.shortSliceMicros
+  /** When its last request ended, or NaN during a request. */
+  idleSince = Number.NaN
+  /** How many requests in a row came too late for the scheduler to wait for them. */
+  lateRequests = 0
 
   constructor(scheduler: Scheduler, share: Share, owner: TaskOwner) {
     this.scheduler = scheduler
@@ -48,7 +52,7 @@ export class Task {
 
   /** Ends a request. The next one starts in the class of short statements. */
   finish(): void {
-    this.scheduler.suspend(this)
+    this.scheduler.finish(this)
     this.usedMicros = 0
     this.leftMicros = knobs.shortSliceMicros
   }

@@ -40,8 +40,11 @@ const evenKeys = new Map<number, { start: Int32Array; end: Int32Array; info: Uin
 /** The timestamps of blocks that have only one, as all blocks of a bulk load do. */
 const evenTimestamps = new Map<number, Float64Array>()
 
-/** @param storedBytes the part of the stored block that is there */
-function partsOf(view: DataView, storedBytes: number): Parts {
+/**
+ * @param storedBytes the part of the stored block that is there
+ * @param isSearched a block that is read once needs no key words
+ */
+function partsOf(view: DataView, storedBytes: number, isSearched = true): Parts {
   const count = view.getUint16(header.entries, true)
   const has = view.getUint8(header.flags)
   let end = storedBytes + view.getInt32(header.unpackedBytes, true)
@@ -54,7 +57,7 @@ function partsOf(view: DataView, storedBytes: number): Parts {
   return {
     summary: take(summary.bytes),
     timestamps: take(8 * count, has & flags.timestamps),
-    words: take(4 * count),
+    words: take(4 * count, Number(isSearched)),
     starts: take(4 * count + 4, has & flags.tails),
     info: take(2 * count, has & (flags.tails | flags.marks)),
     live: take(2 * count, has & flags.marks),
@@ -74,7 +77,11 @@ function viewOf(bytes: Uint8Array): DataView {
 export function expandColumns({ bytes: stored, heap, timestamp }: DecodedBlock, use: 'scan' | 'cache' | 'share'): Run {
   const isApart = use !== 'share' && heap !== undefined
   const storedView = viewOf(stored)
-  const parts = partsOf(storedView, isApart ? stored.length : storedView.getInt32(header.storedBytes, true))
+  const parts = partsOf(
+    storedView,
+    isApart ? stored.length : storedView.getInt32(header.storedBytes, true),
+    use !== 'scan',
+  )
   const bytes = isApart && use === 'scan' ? scanned.take(parts.end) : Buffer.allocUnsafeSlow(parts.end)
   bytes.set(stored)
   if (heap !== undefined && !isApart) bytes.set(heap(), stored.length)
@@ -107,7 +114,7 @@ export function expandColumns({ bytes: stored, heap, timestamp }: DecodedBlock, 
     readStream(numbers)
     writeKeyField(run, end, width)
   }
-  run.setWords(run.words, parts.starts === 0 ? headBytes : 0)
+  if (run.words !== undefined) run.setWords(run.words, parts.starts === 0 ? headBytes : 0)
   view.setUint16(parts.summary + summary.prefix, run.prefix, true)
   view.setUint8(parts.summary + summary.isEvenlySpaced, run.isEvenlySpaced ? 1 : 0)
   finish(run, bytes, view, parts)
@@ -130,8 +137,10 @@ function finish(run: Run, bytes: Uint8Array, view: DataView, parts: Parts): Run 
   const columns = run.columns!
   run.prefix = view.getUint16(parts.summary + summary.prefix, true)
   run.isEvenlySpaced = view.getUint8(parts.summary + summary.isEvenlySpaced) === 1
-  run.firstWord = run.words![0] | 0
-  run.lastWord = run.words![run.count - 1] | 0
+  if (run.words !== undefined) {
+    run.firstWord = run.words[0] | 0
+    run.lastWord = run.words[run.count - 1] | 0
+  }
   run.size = bytes.length
   run.extraBytes = columnObjectBytes * columns.columnCount
   if (parts.timestamps === 0) shareTimestamps(run, columns.newest)
@@ -160,7 +169,7 @@ function runOver(bytes: Uint8Array, view: DataView, parts: Parts, heap?: () => U
     parts.info === 0 ? even!.info : new Uint16Array(buffer, byteOffset + parts.info, count),
     parts.timestamps === 0 ? numbers : new Float64Array(buffer, byteOffset + parts.timestamps, count),
   )
-  run.words = new Uint32Array(buffer, byteOffset + parts.words, count)
+  if (parts.words !== 0) run.words = new Uint32Array(buffer, byteOffset + parts.words, count)
   run.columns = new StoredColumns(bytes, view, run, heap)
   return run
 }

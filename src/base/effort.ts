@@ -58,9 +58,14 @@ export class Effort {
   enter(): boolean {
     if (current !== undefined) return false
     current = this
+    this.restart()
+    return true
+  }
+
+  /** Starts the next call of a series, between one `enter` and its `leave`. */
+  restart(): void {
     this.#steps = 0
     this.#bytes = 0
-    return true
   }
 
   leave(): void {

@@ -4,10 +4,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { knobs, setKnobs } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { EntryReader } from '../../src/sql/execute/scan/entry-reader.ts'
 import { IndexScan } from '../../src/sql/execute/scan/index-scan.ts'
-import { int4Oid, numericOid, textOid } from '../../src/sql/types/oids.ts'
+import { int4Oid, numericOid, textOid, uuidOid } from '../../src/sql/types/oids.ts'
 import { builtinType } from '../../src/sql/types/registry.ts'
 import { StoredColumns } from '../../src/storage/lsm/columnar/stored-columns.ts'
 
@@ -15,7 +16,11 @@ const rows = 20_000
 let directory = ''
 let db: Client
 
+const { contendedSliceMicros } = knobs
+
 before(async () => {
+  // A busy machine would shorten the batches, and so change the counts.
+  setKnobs({ contendedSliceMicros: 1_000_000 })
   directory = await mkdtemp(join(tmpdir(), 'lattice-vectors-'))
   db = await open(directory)
   await db.script(`create table sale (id int primary key, day int, region text, note text, price numeric(10, 2));
@@ -25,6 +30,7 @@ before(async () => {
   await db.query('update sale set price = 1 where id % 1000 = 0')
 })
 after(async () => {
+  setKnobs({ contendedSliceMicros })
   await db.close()
   await rm(directory, { recursive: true })
 })
@@ -111,4 +117,33 @@ test("a page of a tenant's join reads only its own rows, though the join is expe
     await db.query(`explain (analyze) select i.id, c.name from invoice i join customer c on c.id = i.customer
     where i.tenant = 7 and c.tenant = 7 order by updated desc limit 20`)
   assert.match(lines.map(Object.values).join('\n'), /on invoice i .* rows=20 loops=1\)/)
+})
+
+test('comparisons, lengths and hashes of stored bytes decode nothing, and agree with those of values', async (t) => {
+  await db.script(`create table mixed as select g, md5(g::text)::uuid u, left(md5(g::text), 12)::macaddr m,
+      left(md5(g::text), 16)::macaddr8 m8, decode(left(md5(g::text), g % 4 * 2), 'hex') b,
+      nullif(right('aé€😀z😀€éa', g % 9) || g || left('😀é€', g % 4), '36') s from generate_series(1, 3000) g;
+    insert into mixed (g) values (0)`)
+  await db.query('checkpoint')
+  await db.query('update mixed set g = -g where g % 50 = 0')
+  const seventh = '8f14e45fceea167a5a36dedd4bea2543'
+  const constants = { u: seventh, m: seventh.slice(0, 12), m8: seventh.slice(0, 16), b: '\\x8f14' }
+  const calls = [
+    ...['length(s)', 'octet_length(s)', 'hashtext(s)', 'length(b)', 'uuid_hash(u)', `uuid_cmp('${seventh}', u)`],
+    "length(s || '')",
+    ...Object.entries(constants).flatMap(([column, constant]) =>
+      ['=', '<>', '<', '<=', '>', '>='].flatMap((is) => [
+        `${column} ${is} '${constant}'`,
+        `'${constant}' ${is} ${column}`,
+      ]),
+    ),
+  ]
+  for (const call of calls) {
+    const sum = `select sum(g * (${call})::int::int8) from`
+    // The volatile filter has no batches, so the call gets decoded values.
+    assert.equal(await value(`${sum} mixed`), await value(`${sum} mixed where random() >= 0`), call)
+  }
+  const uuids = t.mock.method(builtinType(uuidOid), 'decode').mock
+  assert.equal(await value(`select count(uuid_hash(u)) from mixed where u > '${'0'.repeat(32)}'`), '3000')
+  assert.ok(uuids.callCount() < 1000, `${uuids.callCount()} UUIDs`)
 })

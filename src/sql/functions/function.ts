@@ -4,6 +4,7 @@
  * Code is registered by `prosrc`, the name that pg_proc gives an implementation ("int4pl", "textcat", …), so that
  * operators, casts and functions that share one in PostgreSQL share it here.
  */
+import type { Effort } from '../../base/index.ts'
 import type { CaseRules } from '../types/string/letter-case.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
 
@@ -54,7 +55,15 @@ export interface CallSite {
  * A typed VARIADIC argument arrives as one SqlArray, VARIADIC "any" arguments arrive one by one.
  * A set-returning one returns an iterable of values (of SqlRecord for several columns).
  */
-export type FunctionCode = (...args: any[]) => Value
+export type FunctionCode = ((...args: any[]) => Value) & { readonly meter?: Meter }
+
+/** The parts of code that runs under the effort budget. A loop over many rows enters the budget once, and calls the bare code. */
+export interface Meter {
+  readonly code: FunctionCode
+  readonly effort: Effort
+  /** Charges the budget for the values of argument `index`. Throws if the longest leaves no memory for its call. */
+  admit(index: number, values: readonly Value[], count: number): void
+}
 
 /** Makes the code of a call site once at plan time; for functions whose code depends on argument types. */
 export type FunctionMaker = (site: CallSite, context: TypeContext) => FunctionCode

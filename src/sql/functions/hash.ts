@@ -97,16 +97,16 @@ function word(bytes: Uint8Array, at: number): number {
 }
 
 /** Follows `start`. Returns the 32-bit hash, and leaves the 64-bit one in s[1] and s[2]. */
-function absorb(bytes: Uint8Array, length: number): number {
-  let at = 0
-  for (; length - at >= 12; at += 12) {
+function absorb(bytes: Uint8Array, end: number, from = 0): number {
+  let at = from
+  for (; end - at >= 12; at += 12) {
     s[0] += word(bytes, at)
     s[1] += word(bytes, at + 4)
     s[2] += word(bytes, at + 8)
     mix()
   }
   // The lowest byte of the last word belongs to the length.
-  for (let i = at; i < length; i++) {
+  for (let i = at; i < end; i++) {
     const place = i - at
     if (place < 8) s[place >> 2] += bytes[i] << ((place & 3) * 8)
     else s[2] += bytes[i] << ((place - 7) * 8)
@@ -115,9 +115,13 @@ function absorb(bytes: Uint8Array, length: number): number {
   return s[2]
 }
 
+export function hashRange(bytes: Uint8Array, from: number, end: number, seed: Int8 = 0): number {
+  start(end - from, seed)
+  return absorb(bytes, end, from)
+}
+
 export function hashBytes(bytes: Uint8Array, seed: Int8 = 0): number {
-  start(bytes.length, seed)
-  return absorb(bytes, bytes.length)
+  return hashRange(bytes, 0, bytes.length, seed)
 }
 
 /** Returns the 64-bit form of the last hash. */
@@ -140,8 +144,7 @@ function hashEncoded(oid: number): Hash {
   return (value, seed) => {
     const out = scratch()
     type.encode(value, out)
-    start(out.length, seed)
-    const hash = absorb(out.buffer, out.length)
+    const hash = hashRange(out.buffer, 0, out.length, seed)
     release(out)
     return hash
   }

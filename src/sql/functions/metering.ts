@@ -3,7 +3,7 @@ import { Effort } from '../../base/index.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { byteaOid, jsonbOid, jsonOid, textOid, voidOid } from '../types/oids.ts'
 import type { Type, TypeContext, Value } from '../types/type.ts'
-import type { AggregateCode, CallSite, FunctionCode, FunctionRow } from './function.ts'
+import type { AggregateCode, CallSite, FunctionCode, FunctionRow, Meter } from './function.ts'
 
 /** Bytes reserved for each character or byte of an argument. A function may split it, or build its result piece by piece. */
 const splitBytes = 32
@@ -69,10 +69,34 @@ export function meterAggregate(row: FunctionRow, context: TypeContext, code: Agg
   return { ...code, step, finish: meter(context, code.finish.bind(code), all) }
 }
 
+class CallMeter implements Meter {
+  readonly code: FunctionCode
+  readonly effort: Effort
+  readonly #flatArguments: number
+
+  constructor(context: TypeContext, code: FunctionCode, flatArguments: number) {
+    this.code = code
+    this.effort = new Effort(context.limits)
+    this.#flatArguments = flatArguments
+  }
+
+  admit(index: number, values: readonly Value[], count: number): void {
+    let [longest, units] = [0, 0]
+    for (let i = 0; i < Math.min(count, values.length); i++) {
+      const length = flatLength(values[i])
+      if (length > longest) longest = length
+      units += length || itemCount(values[i])
+    }
+    this.effort.reserve(longest * (index < this.#flatArguments ? flatBytes : splitBytes))
+    this.effort.progress(values.length < count ? units * count : units)
+  }
+}
+
 /** @param flatArguments how many leading arguments reserve `flatBytes` */
 export function meter(context: TypeContext, code: FunctionCode, flatArguments: number): FunctionCode {
-  const effort = new Effort(context.limits)
-  return (...args: Value[]) => {
+  const parts = new CallMeter(context, code, flatArguments)
+  const { effort } = parts
+  const metered = (...args: Value[]): Value => {
     if (!effort.enter()) return code(...args)
     try {
       let bytes = 0
@@ -94,6 +118,8 @@ export function meter(context: TypeContext, code: FunctionCode, flatArguments: n
       effort.leave()
     }
   }
+  metered.meter = parts
+  return metered
 }
 
 /** `meter` for one to three arguments and the type context. It allocates nothing. */
@@ -104,12 +130,13 @@ function meterShort(
   argTypes: readonly number[],
   returnsSet = false,
 ): FunctionCode {
-  const effort = new Effort(context.limits)
+  const parts = new CallMeter(context, code, flatArguments)
+  const { effort } = parts
   const count = argTypes.length
   const types = argTypes.map((oid) => context.types.type(oid))
   const [first, second, third] = [0, 1, 2].map((i) => (i < flatArguments ? flatBytes : splitBytes))
   const hasArrays = types.some(({ category, oid }) => category === 'A' || (category === 'P' && oid !== voidOid))
-  return (a, b, c, d) => {
+  const metered = (a: Value, b: Value, c: Value, d: Value): Value => {
     const entered = effort.enter()
     try {
       if (entered) {
@@ -127,10 +154,13 @@ function meterShort(
       if (entered) effort.leave()
     }
   }
+  metered.meter = parts
+  return metered
 }
 
 function flatLength(value: Value): number {
-  return typeof value === 'string' ? value.length : ArrayBuffer.isView(value) ? value.byteLength : 0
+  if (typeof value === 'string') return value.length
+  return typeof value === 'object' && ArrayBuffer.isView(value) ? value.byteLength : 0
 }
 
 function itemCount(value: Value): number {

@@ -7,11 +7,10 @@ import { DbError } from '../../base/index.ts'
 import {
   type Address,
   addressOf,
+  combineMacs,
   commonBits,
   formatAddress,
   formatHost,
-  macBytes,
-  macText,
   maskedBytes,
   rightAddress,
   widenedMac,
@@ -115,17 +114,13 @@ function abbreviateCidr(text: string): string {
   return `${bytes.slice(0, kept).join('.')}/${bits}`
 }
 
-function macBitwise(operation: (a: number, b: number) => number): FunctionCode {
-  return (a: string, b: string) => {
-    const other = macBytes(b)
-    return macText(macBytes(a).map((byte, i) => operation(byte, other[i])))
-  }
-}
+const [and, or] = [(a: number, b: number) => a & b, (a: number, b: number) => a | b]
+const not = (a: number): number => ~a
 
 const macs: Record<string, FunctionCode> = {
-  macaddr_not: (a: string) => macText(macBytes(a).map((byte) => ~byte)),
-  macaddr_and: macBitwise((a, b) => a & b),
-  macaddr_or: macBitwise((a, b) => a | b),
+  macaddr_not: (a: string) => combineMacs(a, a, not),
+  macaddr_and: (a: string, b: string) => combineMacs(a, b, and),
+  macaddr_or: (a: string, b: string) => combineMacs(a, b, or),
   macaddr_trunc: (a: string) => `${a.slice(0, 8)}:00:00:00`,
   macaddr8_trunc: (a: string) => `${a.slice(0, 8)}:00:00:00:00:00`,
   macaddrtomacaddr8: widenedMac,
@@ -137,7 +132,7 @@ const macs: Record<string, FunctionCode> = {
         'xx:xx:xx:ff:fe:xx:xx:xx, are eligible to be converted from macaddr8 to macaddr.',
     })
   },
-  macaddr8_set7bit: (a: string) => macText(macBytes(a).map((byte, i) => (i === 0 ? byte | 2 : byte))),
+  macaddr8_set7bit: (a: string) => combineMacs(a, '02:00:00:00:00:00:00:00', or),
 }
 for (const name of ['not', 'and', 'or']) macs[`macaddr8_${name}`] = macs[`macaddr_${name}`]
 
@@ -149,23 +144,8 @@ export const networkCode: Record<string, FunctionCode> = {
   network_masklen: (a: string) => addressOf(a).bits,
   network_network: network,
   network_broadcast: ofAddress(({ bytes, bits }) => inet(maskedBytes(bytes, bits, true), bits)),
-  network_netmask: ofAddress(({ bytes, bits }) =>
-    formatHost(
-      maskedBytes(
-        bytes.map(() => 255),
-        bits,
-      ),
-    ),
-  ),
-  network_hostmask: ofAddress(({ bytes, bits }) =>
-    formatHost(
-      maskedBytes(
-        bytes.map(() => 0),
-        bits,
-        true,
-      ),
-    ),
-  ),
+  network_netmask: ofAddress(({ bytes, bits }) => formatHost(maskedBytes(maskedBytes(bytes, 0, true), bits))),
+  network_hostmask: ofAddress(({ bytes, bits }) => formatHost(maskedBytes(maskedBytes(bytes, 0), bits, true))),
   network_sub: (a: string, b: string) => within(addressOf(a), rightAddress(b), true),
   network_subeq: (a: string, b: string) => within(addressOf(a), rightAddress(b), false),
   network_sup: (a: string, b: string) => within(rightAddress(b), addressOf(a), true),
@@ -187,8 +167,8 @@ export const networkCode: Record<string, FunctionCode> = {
       bits,
     ),
   ),
-  inetand: bitwise('AND', (a, b) => a & b),
-  inetor: bitwise('OR', (a, b) => a | b),
+  inetand: bitwise('AND', and),
+  inetor: bitwise('OR', or),
   inetpl: ofAddress(offset),
   inetmi_int8(a: string, by: Int8) {
     // PostgreSQL's negation overflows here, so its result is wrong.

@@ -195,10 +195,10 @@ export function formatAddress({ bytes, bits }: Address, alwaysMask: boolean): st
 
 /** The bytes with all bits after the first `bits` cleared (or set). */
 export function maskedBytes(bytes: readonly number[], bits: number, set = false): number[] {
-  return bytes.map((byte, i) => {
-    const host = 0xff >> Math.min(Math.max(bits - i * 8, 0), 8)
-    return set ? byte | host : byte & ~host
-  })
+  const out = bytes.slice()
+  for (let i = bits >> 3, host = 0xff >> (bits & 7); i < out.length; i++, host = 0xff)
+    out[i] = set ? out[i] | host : out[i] & ~host
+  return out
 }
 
 /** The number of leading bits that two addresses of one family share. */
@@ -294,15 +294,20 @@ const eightBytes = new RegExp(
   `^(?:${pair}([:-])(?:${pair}\\1){6}${pair}|${pair}{3}[:-]${pair}{5}|(?:${pair}{2}[.:-]){3}${pair}{2}|${pair}{8})$`,
 )
 
-/** Returns the bytes of a MAC address in canonical form. */
-export function macBytes(text: string): number[] {
-  const bytes: number[] = []
-  for (let at = 0; at < text.length; at += 3)
-    bytes.push(hexDigit(text.charCodeAt(at)) * 16 + hexDigit(text.charCodeAt(at + 1)))
-  return bytes
+function macByte(text: string, index: number): number {
+  return hexDigit(text.charCodeAt(3 * index)) * 16 + hexDigit(text.charCodeAt(3 * index + 1))
 }
 
-export function macText(bytes: ArrayLike<number>, start = 0, end = bytes.length): string {
+const combined = new Uint8Array(8)
+
+/** Combines two canonical MAC addresses byte by byte. */
+export function combineMacs(a: string, b: string, operation: (a: number, b: number) => number): string {
+  const size = a.length > 17 ? 8 : 6
+  for (let i = 0; i < size; i++) combined[i] = operation(macByte(a, i), macByte(b, i))
+  return macText(combined, 0, size)
+}
+
+function macText(bytes: Uint8Array, start: number, end: number): string {
   for (let i = start, at = 0; i < end; i++) {
     digits[at++] = hexCodes[(bytes[i] >> 4) & 15]
     digits[at++] = hexCodes[bytes[i] & 15]
@@ -334,7 +339,7 @@ export class MacType extends BaseType {
   }
 
   encode(value: string, out: ByteWriter): void {
-    for (const byte of macBytes(value)) out.u8(byte)
+    for (let i = 0; i < this.#bytes; i++) out.u8(macByte(value, i))
   }
 
   decode(bytes: Uint8Array, start: number, end: number): string {

@@ -3,6 +3,7 @@
  * lends one, and `release` or a `take` function returns it. An error only loses the writer.
  */
 import { ByteWriter } from '../../encoding/index.ts'
+import { byteValue, maxOnHeapBytes } from './shared-buffer.ts'
 import { decodeLatin1, decodeUtf8 } from './string/code-points.ts'
 import type { Type, Value } from './type.ts'
 
@@ -29,7 +30,7 @@ export function takeText(out: ByteWriter): string {
 }
 
 export function takeBytes(out: ByteWriter): Uint8Array {
-  const bytes = out.copy()
+  const bytes = byteValue(out.buffer, 0, out.length)
   release(out)
   return bytes
 }
@@ -40,8 +41,6 @@ export function utf8Bytes(text: string): Uint8Array {
   return takeBytes(out)
 }
 
-/** Limit: V8 keeps typed arrays of up to this many bytes on its heap. */
-const maxOnHeapBytes = 64
 const offHeap = new ArrayBuffer(maxOnHeapBytes)
 const copies = Array.from({ length: maxOnHeapBytes + 1 }, (_, length) => Buffer.from(offHeap, 0, length))
 

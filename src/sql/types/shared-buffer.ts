@@ -1,5 +1,5 @@
 /** Space for decoded values. Small ones share a buffer, because allocating one costs more than decoding a value. */
-import { copyBytes } from '../../encoding/index.ts'
+import { copyBytes, copyOf } from '../../encoding/index.ts'
 
 /** Limit: a value keeps alive a buffer of this size, or of `valuesPerBuffer` times its own. */
 const sharedBytes = 8 * 1024
@@ -25,4 +25,15 @@ export function copyToShared(bytes: Uint8Array, start: number, end: number): num
   const at = allocateShared(end - start)
   copyBytes(bytes, start, end, shared, at)
   return at
+}
+
+/** Limit: V8 keeps typed arrays of up to this many bytes on its heap. */
+export const maxOnHeapBytes = 64
+
+/** Returns a copy as a value. One that V8 would allocate outside its heap is a view of `shared`, unless it is large. */
+export function byteValue(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const length = end - start
+  if (length <= maxOnHeapBytes || valuesPerBuffer * length > sharedBytes) return copyOf(bytes, start, end)
+  const at = copyToShared(bytes, start, end)
+  return new Uint8Array(shared.buffer, at, length)
 }

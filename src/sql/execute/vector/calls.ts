@@ -1,5 +1,5 @@
 /** Calls a function for the rows of vectors. If only one argument varies, it is called once for each of its dictionary entries, or of its few integers. */
-import { DbError, knobs } from '../../../base/index.ts'
+import { DbError, Effort, getOrInsert, knobs } from '../../../base/index.ts'
 import type { FunctionCode } from '../../functions/function.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
@@ -28,10 +28,45 @@ export function maskOf(values: readonly Value[], count: number): number {
 
 /** Adds up the size of results. */
 export function withResult(bytes: number, result: Value): number {
-  const total = typeof result === 'number' ? bytes : bytes + valueBytes(result)
+  if (typeof result === 'number' || typeof result === 'boolean') return bytes
+  const total = bytes + valueBytes(result)
   if (total > 16 * knobs.maxBatchValueBytes) throw tooLarge
   return total
 }
+
+/** Fills `out`, and returns the size of the results. */
+type Loop = (
+  code: FunctionCode,
+  effort: Effort,
+  columns: readonly (readonly Value[])[],
+  last: unknown,
+  out: Value[],
+) => number
+
+/** By twice the number of arguments, plus 1 if the function is strict. */
+const loops = new Map<number, Loop>()
+
+function loopOf(arity: number, strict: boolean): Loop {
+  return getOrInsert(loops, 2 * arity + Number(strict), () => {
+    const all = Array.from({ length: arity }, (_, k) => k)
+    const source = `return function callRows(code, effort, columns, last, out) {
+      const count = out.length
+      ${all.map((k) => `const values${k} = columns[${k}], mask${k} = maskOf(values${k}, count)`).join('\n')}
+      let bytes = 0
+      for (let i = 0; i < count; i++) {
+        ${all.map((k) => `const a${k} = values${k}[i & mask${k}]`).join('\n')}
+        ${strict ? all.map((k) => `if (a${k} === null) continue`).join('\n') : ''}
+        effort.restart()
+        bytes = withResult(bytes, (out[i] = code(${all.map((k) => `a${k}, `).join('')}last)))
+      }
+      return bytes
+    }`
+    return new Function('maskOf', 'withResult', source)(maskOf, withResult) as Loop
+  })
+}
+
+/** Stands in where a function has no budget of its own. It is never entered. */
+const noEffort = new Effort()
 
 /** @param last the argument after the values */
 export function call(
@@ -40,30 +75,18 @@ export function call(
   batch: Batch,
   last: unknown,
 ): Vector {
+  const loop = loopOf(args.length, strict)
+  const { meter } = code
   return forRows(args, batch, (columns, rows) => {
     const out = newValues(rows)
-    const [a, b = a, c = a] = columns
-    const masks = columns.map((values) => maskOf(values, rows))
-    const [maskA, maskB = maskA, maskC = maskA] = masks
-    const arity = columns.length
-    const values = [...masks, last]
-    let bytes = 0
-    for (let i = 0; i < rows; i++) {
-      let result: Value
-      if (arity >= 1 && arity <= 3) {
-        const u = a[i & maskA]
-        const v = b[i & maskB]
-        const w = c[i & maskC]
-        if (strict && (u === null || v === null || w === null)) continue
-        result = arity === 1 ? code(u, last) : arity === 2 ? code(u, v, last) : code(u, v, w, last)
-      } else {
-        for (let k = 0; k < arity; k++) values[k] = columns[k][i & masks[k]]
-        if (strict && values.includes(null)) continue
-        result = code(...values)
+    if (!meter?.effort.enter()) loop(code, noEffort, columns, last, out)
+    else
+      try {
+        for (let k = 0; k < args.length; k++) if (!args[k].hasNumbers) meter.admit(k, columns[k], rows)
+        meter.effort.requireFit(loop(meter.code, meter.effort, columns, last, out))
+      } finally {
+        meter.effort.leave()
       }
-      out[i] = result
-      bytes = withResult(bytes, result)
-    }
     return out
   })
 }

@@ -2,16 +2,12 @@
  * Arithmetic and comparisons over vectors of doubles. Each formula has one loop, which all queries share, so it is compiled once.
  * A loop gives up at a result that may be inexact or an error, and the function's own code computes that batch.
  */
-import { ByteWriter } from '../../../encoding/index.ts'
 import { fixedWidth } from '../../functions/datetime/time-bucket.ts'
 import { type Formula, formulas } from '../../functions/number/formulas.ts'
 import { dayMicros } from '../../types/datetime/calendar.ts'
-import type { Type } from '../../types/type.ts'
 import { type Arena, fractions, noNulls } from './arena.ts'
-import { isUuid } from './key-codes.ts'
+import { storedKernels } from './stored-kernels.ts'
 import { storedLike } from './stored-like.ts'
-import { isPlainText } from './stored-text.ts'
-import { sameBytes } from './string-table.ts'
 import { constantVector, numberVector, type Vector } from './vector.ts'
 
 type Loop = (count: number, a: Float64Array, b: Float64Array, nulls: Uint8Array, out: Float64Array) => boolean
@@ -83,28 +79,6 @@ function aligned(name: string): Kernel {
 
 const fromInteger: Kernel = (a, _, arena) => (a.unbox(arena) ? asDecimal(a, 0) : undefined)
 
-/** Compares stored text or UUIDs with a constant in place. */
-function storedEquality(wanted: number, isStored: (type: Type) => boolean): Kernel {
-  return (a, b, arena) => {
-    const [{ bytes, nulls, count }, constant] = a.isConstant ? [b, a] : [a, b]
-    if (bytes === undefined || !isStored(bytes.type) || !constant.isConstant) return undefined
-    const text: string | null = constant.valueAt(0)
-    if (text === null || text.length > maxComparedLength) return undefined
-    compared.reset()
-    bytes.type.encode(text, compared)
-    const { length } = compared
-    const [{ slabs, starts, ends }, { view }, out] = [bytes, compared.slab, arena.numbers()]
-    for (let i = 0; i < count; i++)
-      out[i] =
-        ends[i] - starts[i] === length && sameBytes(slabs[i].view, starts[i], ends[i], view, 0) ? wanted : 1 - wanted
-    return numberVector('boolean', out, nulls, count)
-  }
-}
-
-/** Limit: a longer text is compared as a string, and does not enlarge the shared buffer. */
-const maxComparedLength = 1024
-const compared = new ByteWriter(64)
-
 function atMidnight(date: Vector, arena: Arena): Vector | undefined {
   return compute('int8mul', date, constantVector(dayMicros, date.count), arena)
 }
@@ -124,12 +98,9 @@ const kernels = new Map<string, Kernel | undefined>([
   ['int2_numeric', fromInteger],
   ['int4_numeric', fromInteger],
   ['int8_numeric', fromInteger],
-  ['texteq', storedEquality(1, isPlainText)],
-  ['textne', storedEquality(0, isPlainText)],
+  ...storedKernels,
   ['textlike', (a, b, arena) => storedLike(a, b, 1, arena)],
   ['textnlike', (a, b, arena) => storedLike(a, b, 0, arena)],
-  ['uuid_eq', storedEquality(1, isUuid)],
-  ['uuid_ne', storedEquality(0, isUuid)],
   [
     'time_bucket',
     (width, time, arena) => {

@@ -6,6 +6,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
+import { copyBytes } from '../../../encoding/index.ts'
 import { arrayOf, requireDimensions, SqlArray } from '../../types/container/array.ts'
 import { addIntervals, type Interval, negateInterval } from '../../types/datetime/interval.ts'
 import {
@@ -361,7 +362,12 @@ const bytesAgg: AggregateCode<{ parts: Uint8Array[] }> = {
     state.parts.push(value)
     return state
   },
-  finish: (state) => (state.parts.length === 0 ? null : new Uint8Array(Buffer.concat(state.parts))),
+  finish({ parts }) {
+    if (parts.length === 0) return null
+    const out = new Uint8Array(parts.reduce((length, part) => length + part.length, 0))
+    for (let i = 0, at = 0; i < parts.length; at += parts[i++].length) copyBytes(parts[i], 0, parts[i].length, out, at)
+    return out
+  },
 }
 
 interface Collected {

@@ -7,7 +7,7 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import { cachedParser } from '../../regexp/parse-cache.ts'
+import { cachedParser, lastParsed } from '../../regexp/parse-cache.ts'
 import { changingAbbreviation, zoneAbbreviation } from '../../types/datetime/abbreviations.ts'
 import {
   addMicros,
@@ -97,12 +97,7 @@ export const zoneNamed = cachedParser((name): Zone => {
   return seconds === undefined ? zoneOf(name) : (changingAbbreviation(name) ?? fixedZone(seconds))
 })
 
-function fixedZone(seconds: number): Zone {
-  return zoneEastOfUtc(String(seconds))
-}
-
-const zoneEastOfUtc = cachedParser((digits): Zone => {
-  const seconds = Number(digits)
+const fixedZone = lastParsed((seconds: number): Zone => {
   const size = Math.abs(seconds)
   const two = (n: number) => String(n).padStart(2, '0')
   const text = `${two(Math.floor(size / 3600))}:${two(Math.floor(size / 60) % 60)}:${two(size % 60)}`

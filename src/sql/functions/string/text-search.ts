@@ -118,7 +118,7 @@ function withWrittenTexts(text: string, node: JsonNode, change: (text: string) =
 // Vectors.
 
 function weightNamed(letter: string): number {
-  return letters.indexOf(letter.toUpperCase())
+  return letters.indexOf(String.fromCharCode(letter.charCodeAt(0) & ~0x20))
 }
 
 function setWeight(vector: TsVector, letter: string, only?: SqlArray): TsVector {
@@ -326,7 +326,7 @@ export const textSearchMakers: Record<string, FunctionMaker> = {
 export const slowCode: ReadonlyMap<string, number> = new Map(
   Object.keys(textSearchCode)
     .filter((name) => /^(ts_(headline|match|rank)|(jsonb?_(string_)?)?to_tsvector)/.test(name))
-    .map((name) => [name, /vector|headline|_t[qt]$/.test(name) ? 1 : 256]),
+    .map((name) => [name, /vector|headline|match_t[qt]$/.test(name) ? 1 : 256]),
 )
 
 /** The only parser there is. */

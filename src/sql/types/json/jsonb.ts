@@ -133,16 +133,10 @@ export function formatPretty(value: Jsonb, indent = ''): string {
   return formatJsonb(value)
 }
 
-/** Estimate: up to this length, looking for a character to escape is faster than a native call. */
-const maxScannedLength = 24
+const mayNeedEscapes = /["\\\x00-\x1f\ud800-\udfff]/
 
 export function quoteJson(text: string): string {
-  if (text.length > maxScannedLength) return JSON.stringify(text)
-  for (let i = 0; i < text.length; i++) {
-    const code = text.charCodeAt(i)
-    if (code < 0x20 || code === 0x22 || code === 0x5c || code >= 0xd800) return JSON.stringify(text)
-  }
-  return `"${text}"`
+  return mayNeedEscapes.test(text) ? JSON.stringify(text) : `"${text}"`
 }
 
 const rank: Record<JsonKind, number> = { null: 0, string: 1, number: 2, boolean: 3, array: 4, object: 5 }

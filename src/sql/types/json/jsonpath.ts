@@ -10,6 +10,7 @@
  */
 
 import type { ByteWriter } from '../../../encoding/index.ts'
+import { cachedParser } from '../../regexp/parse-cache.ts'
 import { BaseType } from '../base-type.ts'
 import { formatNumeric, type Numeric } from '../number/numeric.ts'
 import { decodeText } from '../string/client-text.ts'
@@ -175,6 +176,8 @@ function formatJsonPath(value: JsonPath): string {
 }
 
 /** jsonpath has no order; it is stored and sent as a version byte (1) and its text. */
+const pathOf = cachedParser((text) => parseJsonPath(text))
+
 export class JsonPathType extends BaseType {
   override get ordered(): boolean {
     return false
@@ -198,6 +201,6 @@ export class JsonPathType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number, client?: TypeContext): JsonPath {
-    return parseJsonPath((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
+    return pathOf((client ? decodeText : decodeUtf8)(bytes, start + 1, end))
   }
 }

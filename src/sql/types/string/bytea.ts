@@ -5,10 +5,11 @@
  */
 
 import { compareBytes, DbError } from '../../../base/index.ts'
-import { type ByteWriter, copyOf } from '../../../encoding/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, invalidSyntax } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
 import { forNative, utf8Bytes } from '../scratch.ts'
+import { byteValue } from '../shared-buffer.ts'
 import type { TypeContext } from '../type.ts'
 import type { ValueSlice } from '../value-slice.ts'
 import { decodeLatin1 } from './code-points.ts'
@@ -95,7 +96,7 @@ export class ByteaType extends BaseType {
   }
 
   decode(bytes: Uint8Array, start: number, end: number): Uint8Array {
-    return copyOf(bytes, start, end)
+    return byteValue(bytes, start, end)
   }
 
   override compare(a: Uint8Array, b: Uint8Array): number {

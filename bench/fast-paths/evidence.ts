@@ -29,7 +29,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         indexOnlyScans: 'correlated count',
         lateColumns: 'sorted page of wide rows',
         inlinedFunctions: 'SQL function per row',
-        generatedExpressions: 'SQL function per row',
         listLookup: 'Prisma, relation filter',
         prefixRanges: 'prefix by a parameter',
         skipScan: 'second column of an index',

@@ -69,7 +69,7 @@ test('names and literals do not reach the generated text', async (t) => {
       return "marker\`}";
     end $$; select g, drawn('marker') as "marker" from generate_series(1, 2) g where g::text || 'marker' <> 'marker'''; rollback`
   assert.deepEqual(await outcome(script, 0), await outcome(script, never))
-  assert.ok(finish.mock.callCount() >= 3)
+  assert.ok(finish.mock.callCount() >= 2)
   for (const { result } of finish.mock.calls) assert.doesNotMatch(String(result), /marker/)
 })
 

@@ -52,8 +52,6 @@ export const plannerKnobs = {
   carriedColumns: fastPath(),
   /** A large INSERT appends rows without a lock for each. */
   bulkInsert: fastPath(),
-  /** Hot expressions are compiled to JavaScript. */
-  generatedExpressions: fastPath(),
   /** `document -> key -> n` decodes one item of a stored array. */
   jsonItemAccess: fastPath(),
   /** A correlated subquery builds a hash index on its table. */
@@ -66,8 +64,6 @@ export const plannerKnobs = {
   maxGeneratedBranches: threshold(50, 1),
   /** V8 does not optimize much larger functions. Further nodes are called as closures. */
   maxGeneratedNodes: threshold(400, 6, 1),
-  /** Smaller expressions gain less than the call through the counter costs. */
-  minGeneratedOperations: threshold(3, 0),
   /** A plan with a larger folded constant is not cached, because no limit counts the memory of cached plans. */
   maxCachedConstantBytes: threshold(256 * 1024, 64),
   /** Shorter literals are parsed again instead of cached. */
@@ -224,7 +220,6 @@ export const plannerProbes = [
   'rareElementsDropped',
   'carriedColumns',
   'bulkInsert',
-  'generatedExpressions',
   'jsonItemAccess',
   'automaticIndex',
   'inlinedFunctions',

@@ -53,7 +53,7 @@ import {
 import { compileJson } from './compile-json.ts'
 import { buildBoolean, buildCase, buildCoalesce, buildNot, buildNullTest } from './compile-logic.ts'
 import { isFixed, isImmutable } from './constant-folding.ts'
-import { type Source, tiered } from './generate.ts'
+import type { Source } from './generate.ts'
 import { inlinedCall } from './inline.ts'
 import { jsonItem } from './json-item.ts'
 import { compileRoutine } from './routine.ts'
@@ -121,8 +121,7 @@ export function compile(scope: PlanScope, expr: Expr, isCondition = false): Comp
     c.suspends || c.volatile || c.hidesSubquery || c.operations > knobs.maxVectorOperations ? undefined : node
   if (c.subqueries > 0) c.suspends = c.volatile = true
   scope.builder.noteUses(c.uses)
-  const tiers = tiered(node, c.operations, scope.builder.context.planning?.compileThreshold)
-  const whole = c.suspends && c.journal !== undefined ? c.journal.whole(tiers) : tiers
+  const whole = c.suspends && c.journal !== undefined ? c.journal.whole(node.eval) : node.eval
   if (c.suspends && readsPerRow(scope, expr)) readingExpressions.add(whole)
   return {
     eval: whole,

@@ -1,12 +1,11 @@
 /**
- * Hot expressions become JavaScript. The generated code calls the same functions as the closures do, so only control flow
+ * The expressions of hot routines as JavaScript. It calls the same functions as the closures do, so only control flow
  * is written twice. Constants and functions are passed to it as values: its text holds numbers that the planner chose, and
  * never a name or a literal. Nodes without `emit` are called as closures.
  *
  *   a + 1 > $1      (t0 = (t2 = r[3], t2 === null ? null : k1(t2, k0, types)), t1 = p[0], t0 === null || …)
  */
-import { knobs, probe, TextCache } from '../../../base/index.ts'
-import type { Eval } from '../../execute/execution.ts'
+import { knobs, TextCache } from '../../../base/index.ts'
 import type { Node } from './compile.ts'
 
 const factories = new TextCache<(...values: unknown[]) => unknown>(2000, 2_000_000)
@@ -52,22 +51,6 @@ ${body}
     }
     return factory(this.#values) as F
   }
-}
-
-/** Returns the node's closure, which generated code replaces after `evaluations` calls. */
-export function tiered(node: Node, operations: number, evaluations: number | undefined): Eval {
-  if (!knobs.generatedExpressions) return node.eval
-  if (node.emit === undefined || operations < knobs.minGeneratedOperations || evaluations === undefined)
-    return node.eval
-  let left = evaluations
-  let run: Eval = (x) => {
-    if (left-- > 0) return node.eval(x)
-    probe('generatedExpressions')
-    const source = new Source()
-    run = source.finish<Eval>(`return ${source.of(node)}`)
-    return run(x)
-  }
-  return (x) => run(x)
 }
 
 /**

@@ -138,7 +138,7 @@ function load(): void {
     'lattice.compile_threshold',
     'integer',
     '500',
-    'Sets how often an expression or a PL/pgSQL function or loop runs before it is compiled to JavaScript.',
+    'Sets how often a PL/pgSQL function or loop runs before it is compiled to JavaScript.',
     '0',
     '2147483647',
   )

@@ -58,6 +58,12 @@ export interface OwnedTransaction extends Transaction {
    */
   readAt(timestamp: Timestamp, fragment?: string): void
   /**
+   * Begins a nested statement that sees every commit so far, whatever the isolation level, and adds nothing to the read set. The
+   * returned function resumes the current one.
+   * @param locked spans whose writers are locked out. If such a lock is lost and the span changes, commit fails.
+   */
+  readLatest(locked: readonly Span[]): () => void
+  /**
    * Lets a read-only statement use a past snapshot, not below `floor`, that nearby replicas of the spans can serve and that
    * includes all commits acknowledged by the wall time `sinceMicros`. The transaction cannot write afterwards.
    * No effect once it has written or has a snapshot, or on a standalone node.

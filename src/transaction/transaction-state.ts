@@ -135,6 +135,20 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.refreshSnapshot()
   }
 
+  readLatest(locked: readonly Span[]): () => void {
+    const { isolation } = this
+    const resume = this.suspendStatement()
+    this.isolation = 'read committed'
+    this.startStatement()
+    return () => {
+      this.relyOnSnapshot?.(locked)
+      resume()
+      this.isolation = isolation
+    }
+  }
+  /** Makes commit fail if the spans have changed since the current snapshot. A standalone node loses no table lock. */
+  protected relyOnSnapshot?(spans: readonly Span[]): void
+
   isRemote(access?: 'read' | 'lock'): boolean {
     const { batch } = this
     return batch !== undefined && (access === undefined || (access === 'read' ? batch.remote : batch.locksRemotely))

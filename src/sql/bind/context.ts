@@ -123,6 +123,8 @@ export interface BindContext {
   readonly planning?: PlanSettings
   /** The table to which a subscription applies rows. Its privileges, policies, rules and NOT VALID checks are skipped. */
   readonly replicated?: number
+  /** DDL reads all rows, without privileges or policies. The plan does not rely on constraints, which may be unproven. */
+  readonly validates?: true
   readonly cluster?: SqlCluster
   readonly hosts?: FragmentHosts
 }

@@ -11,6 +11,7 @@ import { attnumOf } from '../catalog/column-order.ts'
 import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { withHeirs } from '../catalog/inheritance.ts'
 import { withParts } from '../catalog/partitions.ts'
+import { Rights } from '../catalog/privileges.ts'
 import { isPartitionedByRegion } from '../catalog/regional-tables.ts'
 import { systemRelation } from '../catalog/system-schema.ts'
 import { supports } from '../catalog/table-traits.ts'
@@ -70,16 +71,18 @@ export function makePlan(
   if (!isBounded()) return bounded(context, () => makePlan(context, query, tables, rows, explained, setUpFragment))
   const { catalog, rights } = context.names
   const { locks, related, prunable, guarded, functionBodies } = lockList(query, catalog, context)
-  if ((guarded || !rights.superuser) && context.replicated === undefined) checkRights(rights, query)
+  if ((guarded || !rights.superuser) && context.replicated === undefined && !context.validates)
+    checkRights(rights, query)
   if (thread.isWorker && !locks.every(({ key }) => isPlainlyStored(catalog.relation(Number(key)))))
     requireOrderingThread()
+  const reader = context.validates && new Rights(catalog, { ...rights.role, bypassRls: true })
   const planOnce: Planner = (adjust) => {
     const builder = new PlanBuilder(context, tables, rows, explained)
     builder.runsWhole = true
     builder.functionBodies = functionBodies
     builder.observed = new ObservedRows(query)
     adjust?.(builder)
-    return { builder, planned: planQuery(builder, query, undefined) }
+    return { builder, planned: planQuery(builder, query, undefined, reader) }
   }
   const onlyReads = isReadOnly(query, locks)
   const plan = withReplanning(planOnce, onlyReads)
@@ -87,7 +90,10 @@ export function makePlan(
   // Fragments are planned by other sessions, which know only the present catalog.
   const mayDistribute = planRead && onlyReads && (setUpFragment !== undefined || !readsNewerStorage(context, locks))
   const { builder, planned: own } = mayDistribute ? planRead(context, locks, plan, setUpFragment) : plan()
-  const planned = mayDistribute && !setUpFragment ? withRemoteQuery({ locks, prunable, builder }, query, own) : own
+  const planned =
+    mayDistribute && !setUpFragment && !context.validates
+      ? withRemoteQuery({ locks, prunable, builder }, query, own)
+      : own
   // A query may have sent rows by the time that a worker runs out of values.
   if (builder.callsNextval && query.command === 'select') requireOrderingThread()
   builder.complete(planned.operator, planned.outputs)
@@ -107,7 +113,7 @@ export function makePlan(
     estimatedRows: planned.rows,
     writes,
     onlyReads,
-    isMovable: !writes && !explained && !setUpFragment && !context.replicated,
+    isMovable: !writes && !explained && !setUpFragment && !context.replicated && !context.validates,
     isDistributed: builder.isDistributed,
     builder,
     calls: builder.calls,

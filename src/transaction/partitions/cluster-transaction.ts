@@ -326,6 +326,13 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return { cursor, read: cursor.read }
   }
 
+  protected override relyOnSnapshot(spans: readonly Span[]): void {
+    const { at, chosenBy } = this.current
+    if (chosenBy === 0) return
+    this.#keepHistory(at)
+    for (const span of spans) this.#relied.push({ ...span, read: { at }, tableLocks: this.tableLockCount })
+  }
+
   discardReads(): void {
     if (this.isolation === 'serializable') this.current.discardReads()
   }

@@ -8,7 +8,7 @@ import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.t
 import { withParts } from '../../catalog/partitions.ts'
 import { type DdlContext, lockRelation } from '../context.ts'
 import { saved } from './constraints.ts'
-import { checkRows } from './table-rewrite.ts'
+import { checkRows } from './validate-constraint.ts'
 
 /** @param type as pg_constraint.contype */
 export function requireAlterable(table: RelationDescriptor, change: ATAlterConstraint, type: string): void {

@@ -102,10 +102,10 @@ import {
   requireNoHolders,
   withoutField,
 } from './stored-rows.ts'
-import { checkRows, recompute } from './table-rewrite.ts'
+import { recompute } from './table-rewrite.ts'
 import { mergeAttributes } from './tables.ts'
 import { addType, refuseTyped, removeType, tablesChangedWith } from './typed-tables.ts'
-import { validateRows } from './validate-constraint.ts'
+import { checkRows, validateRows } from './validate-constraint.ts'
 
 export const alterTableCommands: CommandTable = {
   AlterTableStmt: { transactional: 'inside', writes: true, run: alterRelation },

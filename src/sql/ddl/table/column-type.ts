@@ -54,8 +54,9 @@ import { requireOutsideKey } from './partitions.ts'
 import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 import { forgetStatisticsOf, requireOrderForStatistics } from './statistics.ts'
 import { refuseSelfHolding, requireNoHolders } from './stored-rows.ts'
-import { checkRows, rewriteWith, rowExpression } from './table-rewrite.ts'
+import { rewriteWith, rowExpression } from './table-rewrite.ts'
 import { requirePeriodType } from './temporal-keys.ts'
+import { checkRows } from './validate-constraint.ts'
 
 /** A column as it will be, and what it holds then, by the row as it is now; undefined where the bytes stay. */
 interface Retyping {

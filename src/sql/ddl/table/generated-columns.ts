@@ -15,7 +15,8 @@ import { bindGenerated, refuseNestedGeneration } from './columns.ts'
 import { replaceColumn, saved } from './constraints.ts'
 import { requireNoNulls } from './not-null.ts'
 import { requireNoHolders } from './stored-rows.ts'
-import { checkRows, recompute } from './table-rewrite.ts'
+import { recompute } from './table-rewrite.ts'
+import { checkRows } from './validate-constraint.ts'
 
 /** A virtual column runs with its reader's privileges, so it must not reach a user's code. */
 export function requireBuiltinsOnly(session: DdlContext, column: Column, expr: Expr): void {

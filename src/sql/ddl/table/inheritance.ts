@@ -35,7 +35,7 @@ import { requireSameGeneration } from './generated-columns.ts'
 import { lockLevelOf } from './lock-levels.ts'
 import { copiedNotNull } from './not-null.ts'
 import { withLocality } from './not-null-locality.ts'
-import { checkRows } from './table-rewrite.ts'
+import { checkRows } from './validate-constraint.ts'
 
 type Running<T = void> = Generator<Step, T, void>
 

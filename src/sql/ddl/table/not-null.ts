@@ -11,17 +11,17 @@ import { nameParts } from '../../bind/type-name.ts'
 import type { Column, NotNullConstraint, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { declaredType } from '../../catalog/index-traits.ts'
 import { liveColumn } from '../../catalog/inheritance.ts'
-import { notNullCheck, notNullParents, passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
+import { isNotNull, notNullCheck, notNullParents, passesOnNotNull, rejectsNull } from '../../catalog/not-null.ts'
 import { asOwner } from '../../session/restricted.ts'
+import { boolOid } from '../../types/oids.ts'
 import { columnNamed, type DdlContext, lockRelation, objectName } from '../context.ts'
 import { sequencesOf } from '../drop.ts'
 import { containsNull } from '../index/indexes.ts'
 import { interceptAlter } from '../table-hooks.ts'
 import { requireAlterable } from './alter-constraint.ts'
 import { replaceColumn, type WrittenConstraint } from './constraints.ts'
-import { checkEachRow } from './method-scan.ts'
-import { rowExpression } from './table-rewrite.ts'
 import { validateRows } from './validate-constraint.ts'
+import { forEachFound, isFalse } from './validation-query.ts'
 
 const inheritHint =
   'You might need to make the existing constraint inheritable using ALTER TABLE ... ALTER CONSTRAINT ... INHERIT.'
@@ -89,13 +89,10 @@ function* withChildren(
 /** Scans the table under an exclusive lock. */
 export function* requireNoNulls(session: DdlContext, table: RelationDescriptor, columns: readonly Column[]): Steps {
   if (columns.length === 0) return
-  const computed = columns.map((c) => c.virtual && rowExpression(session, table, c.generated!))
+  const where = isFalse({ kind: 'and', args: columns.map(isNotNull), type: boolOid, typmod: -1 })
   yield* asOwner(session, table.owner, () =>
-    checkEachRow(session, table, (values) => {
-      for (let i = 0; i < columns.length; i++)
-        if ((computed[i]?.(values) ?? values[columns[i].number - 1]) === null)
-          throw containsNull(session.catalog, table, columns[i].name)
-      return undefined
+    forEachFound(session, table, { columns, where }, (values) => {
+      throw containsNull(session.catalog, table, columns.find(({ number }) => values[number - 1] === null)!.name)
     }),
   )
 }

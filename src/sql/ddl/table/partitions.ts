@@ -48,7 +48,7 @@ import {
 } from '../context.ts'
 import { renumberLike } from '../database/oid-remapping.ts'
 import { refuseRepeatedTrigger } from '../definition-rules.ts'
-import { createIndex, forEachRow, originalNames } from '../index/indexes.ts'
+import { createIndex, originalNames } from '../index/indexes.ts'
 import { refuseRowTransitions } from '../routine/triggers.ts'
 import { addAndCheck } from './alter-table.ts'
 import { bindDefault, bindGenerated, refuseNestedGeneration, stripped } from './columns.ts'
@@ -57,11 +57,13 @@ import { cannotDefer } from './deferrable-keys.ts'
 import { requireSameGeneration } from './generated-columns.ts'
 import { refuseTwice, requireParentCollation, requireParentNotNull } from './inheritance.ts'
 import { lockAndRenew } from './lock-levels.ts'
+import { checkEachRow } from './method-scan.ts'
 import { copiedNotNull, requireFitForPrimaryKey } from './not-null.ts'
 import { inheritNotNulls, withLocality } from './not-null-locality.ts'
 import { boundOf, invalid, requireRoom, unfit } from './partition-bounds.ts'
-import { checkRows } from './table-rewrite.ts'
 import { addConstraints, newTable } from './tables.ts'
+import { checkRows } from './validate-constraint.ts'
+import { forEachFound } from './validation-query.ts'
 
 type Running<T = void> = Generator<Step, T, void>
 
@@ -318,7 +320,7 @@ export function* checkPartitionRows(session: DdlContext, part: RelationDescripto
       const x = new Execution(builder.registers, [], session.transaction(), session)
       builder.running = x
       session.running = x
-      yield* forEachRow(session, session.tables.access(session.catalog, leaf), (_key, values) => {
+      yield* checkEachRow(session, leaf, (values) => {
         if (!belongs(x, values)) throw new DbError('check_violation', message, tableFields(session.catalog, part))
         return undefined
       })
@@ -441,7 +443,8 @@ function* requireUnreferenced(session: DdlContext, parent: RelationDescriptor, p
       if (child.partitioning !== undefined || constraint.notEnforced) continue
       const { columns } = constraint.foreign!
       yield* lockRelation(session, child.oid, shareRowExclusive)
-      yield* forEachRow(session, session.tables.access(catalog, child), (_key, values) => {
+      const own = constraint.columns.map((c) => child.columns[c - 1])
+      yield* forEachFound(session, child, { columns: own }, (values) => {
         const key: Value[] = []
         for (const [i, c] of constraint.columns.entries()) key[columns[i] - 1] = values[c - 1]
         const isReferenced =

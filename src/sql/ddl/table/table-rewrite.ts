@@ -1,26 +1,20 @@
 /**
- * Reading and writing all rows of a table, for ALTER TABLE: new values of a column, new constraints.
+ * Rewriting all rows of a table with new values of a column, for ALTER TABLE.
  *
  * Not here: how rows move to a new storage (indexes.ts).
  */
 
-import { assert, DbError, knobs, type Step } from '../../../base/index.ts'
+import { assert, type Step } from '../../../base/index.ts'
 import { tableOidColumn } from '../../bind/scope.ts'
-import type { Catalog } from '../../catalog/catalog.ts'
-import type { Constraint, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { relay } from '../../execute/awaited.ts'
-import { checkParent } from '../../execute/constraints/foreign-keys.ts'
+import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
-import { forEachPrefetched } from '../../execute/prefetch.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { compile } from '../../plan/expressions/compile.ts'
 import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
-import { asOwner } from '../../session/restricted.ts'
 import type { Value } from '../../types/type.ts'
-import { contextOf, type DdlContext, tableFields } from '../context.ts'
-import { containsNull, forEachRow, rewriteTable } from '../index/indexes.ts'
-import { checkEachRow } from './method-scan.ts'
+import { contextOf, type DdlContext } from '../context.ts'
+import { rewriteTable } from '../index/indexes.ts'
 import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
@@ -98,42 +92,4 @@ function compileOverRow(
     writer.load(x, values)
     return compiled(x)
   }
-}
-
-export function checkViolated(catalog: Catalog, table: RelationDescriptor, c: Constraint): DbError {
-  const column = table.columns.find(({ notNullConstraint }) => notNullConstraint?.oid === c.oid)
-  if (column !== undefined) return containsNull(catalog, table, column.name)
-  return new DbError(
-    'check_violation',
-    `check constraint "${c.name}" of relation "${table.name}" is violated by some row`,
-    { ...tableFields(catalog, table), constraint: c.name },
-  )
-}
-
-/** Every row must satisfy a new check or foreign key. */
-export function* checkRows(session: DdlContext, table: RelationDescriptor, c: Constraint): Generator<Step, void, void> {
-  if (c.type !== 'c' && c.type !== 'f') return
-  const access = session.tables.access(session.catalog, table)
-  if (c.type === 'c') {
-    const test = rowExpression(session, table, c.check!)
-    return yield* asOwner(session, table.owner, () =>
-      checkEachRow(session, table, (values) => {
-        if (test(values) === false) throw checkViolated(session.catalog, table, c)
-        return undefined
-      }),
-    )
-  }
-  const x = new Execution(0, [], session.transaction(), session)
-  x.deadline = Number.POSITIVE_INFINITY
-  const rows: Value[][] = []
-  const check = () =>
-    relay(
-      session,
-      x,
-      forEachPrefetched(x, rows.splice(0), (values) => checkParent(x, table, c, values)),
-    )
-  yield* forEachRow(session, access, (_key, values) =>
-    rows.push(values) < knobs.prefetchWindowRows ? undefined : check(),
-  )
-  yield* check()
 }

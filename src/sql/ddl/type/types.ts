@@ -9,6 +9,7 @@ import { QueryScope } from '../../bind/scope.ts'
 import { findType, formatType, nameParts, resolveTypeName } from '../../bind/type-name.ts'
 import type { Column, RelationDescriptor, TypeDescriptor } from '../../catalog/descriptors.ts'
 import { typeIn } from '../../catalog/names.ts'
+import { isNotNull } from '../../catalog/not-null.ts'
 import type { Node } from '../../parse/parser.ts'
 import type { Expr } from '../../query.ts'
 import { asOwner } from '../../session/restricted.ts'
@@ -31,8 +32,7 @@ import {
 import { columnType, stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { refuseTwice } from '../table/inheritance.ts'
-import { checkEachRow } from '../table/method-scan.ts'
-import { rowExpression } from '../table/table-rewrite.ts'
+import { columnVar, forEachFound, isFalse } from '../table/validation-query.ts'
 import { defaultOfType, setDomainDefault } from './domain-default.ts'
 import { nameNotNull, namesNotNull } from './domain-not-null.ts'
 import { newLabel, renameLabel } from './enum-labels.ts'
@@ -379,23 +379,25 @@ function* checkColumn(
   column: Column,
   added: Expr | 'not null',
 ): Generator<Step, void, void> {
-  const arg: Expr = { kind: 'var', up: 0, entry: 0, column: column.number, type: column.type, typmod: column.typmod }
   const truth = { type: boolOid, typmod: -1 }
-  const when: Expr = { kind: 'booltest', arg: added as Expr, test: 'false', negated: false, ...truth }
   const then: Expr = { kind: 'const', text: 't', ...truth }
   // A check reads VALUE as a CASE reads its operand.
-  const violates =
+  const where: Expr =
     added === 'not null'
-      ? undefined
-      : rowExpression(session, table, { kind: 'case', arg, whens: [{ when, then }], otherwise: undefined, ...truth })
-  const refused = (code: 'check_violation' | 'not_null_violation', values: string) =>
-    new DbError(code, `column "${column.name}" of table "${table.name}" contains ${values}`, {
-      ...tableFields(session.catalog, table),
-      column: column.name,
-    })
-  yield* checkEachRow(session, table, (values) => {
-    if (added === 'not null' && values[column.number - 1] === null) throw refused('not_null_violation', 'null values')
-    if (violates?.(values)) throw refused('check_violation', 'values that violate the new constraint')
-    return undefined
+      ? isFalse(isNotNull(column))
+      : {
+          kind: 'case',
+          arg: columnVar(column),
+          whens: [{ when: isFalse(added), then }],
+          otherwise: undefined,
+          ...truth,
+        }
+  yield* forEachFound(session, table, { where }, () => {
+    const values = added === 'not null' ? 'null values' : 'values that violate the new constraint'
+    throw new DbError(
+      added === 'not null' ? 'not_null_violation' : 'check_violation',
+      `column "${column.name}" of table "${table.name}" contains ${values}`,
+      { ...tableFields(session.catalog, table), column: column.name },
+    )
   })
 }

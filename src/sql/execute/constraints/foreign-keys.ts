@@ -214,7 +214,7 @@ export function tableWith(
 }
 
 /** The referenced row of a child's values must be there. */
-export function* checkParent(
+function* checkParent(
   x: Execution,
   child: RelationDescriptor,
   c: Constraint,

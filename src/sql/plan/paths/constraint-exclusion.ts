@@ -27,7 +27,8 @@ const valuesOf = ({ list }: Bound, value: Value): Value[] =>
 export function exclusionOf(rel: Rel, { access, numbers }: Member, conditions: readonly Condition[]): Exclusion {
   const { scope, entry } = rel
   const width = scope.entry(entry).columns.length
-  const tests = access.descriptor.constraints.flatMap(({ check, validated, columns }) => {
+  const constraints = scope.builder.context.validates ? [] : access.descriptor.constraints
+  const tests = constraints.flatMap(({ check, validated, columns }) => {
     const above = (column: number): number => numbers?.[column - 1] ?? column
     if (check === undefined || !validated || columns.some((column) => column <= 0 || above(column) > width)) return []
     return columns.flatMap((own) => {

@@ -12,8 +12,10 @@
  *
  * Not here: which layout a table has (the catalog), what variable bytes mean (the column's type).
  */
+
 import { assert, putU32 } from '../base/index.ts'
 import type { ByteWriter } from './byte-writer.ts'
+import { ValueSlice } from './value-slice.ts'
 
 /** 'date' and 'timestamp' are i32 and i64 whose extremes stand for ∓Infinity. */
 export type ColumnKind = 'bool' | 'i16' | 'i32' | 'u32' | 'i64' | 'f32' | 'f64' | 'date' | 'timestamp' | 'bytes'
@@ -91,7 +93,8 @@ export class RowLayout {
         continue
       }
       if (kind === 'bytes') {
-        if (format2) this.codecs[i].store!(value, out)
+        if (value instanceof ValueSlice) value.copyTo(out)
+        else if (format2) this.codecs[i].store!(value, out)
         else this.codecs[i].encode(value, out)
         out.u32At(start + this.endsStart + 4 * this.offsets[i], out.length - start - this.variableStart)
       } else writeFixed(out.buffer, start + this.offsets[i], kind, value)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import pg from 'pg'
-import { ValueSlice } from '../../src/sql/types/value-slice.ts'
+import { ValueSlice } from '../../src/encoding/index.ts'
 import { startTestServer } from '../clients/server.ts'
 
 /** Runs a statement with a row limit; resolves with rows and tag of the first Execute, and syncs. */

@@ -65,7 +65,9 @@ for (const nodes of [1, 3])
 
     test('a cancelled validation leaves the snapshot and the isolation level', async (t) => {
       await using tx = await client.begin({ isolation: 'repeatable read' })
-      await tx.script(`create function slow() returns bool language sql as 'select pg_sleep(1) is not null'; savepoint s`)
+      await tx.script(
+        `create function slow() returns bool language sql as 'select pg_sleep(1) is not null'; savepoint s`,
+      )
       await cluster.connect(1).query('insert into child values (0, 1, null)')
       t.after(() => client.query('delete from child where id = 0'))
       await tx.query(`set local statement_timeout = '3s'`)

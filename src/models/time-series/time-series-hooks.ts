@@ -113,7 +113,7 @@ function* applyOptions(session: DdlContext, table: RelationDescriptor, before: R
   const next = withTimeSeries(table)
   checkTable(next)
   if (next.timeSeries !== undefined) checkRelatives(session, next)
-  yield* rewriteWith(session, table, next, (values) => values)
+  yield* rewriteWith(session, table, next)
 }
 
 export const timeSeriesHooks: TableHooks = {

@@ -165,7 +165,13 @@ export class AutoAnalyze {
   async #run({ record, signal, awaitWindow }: Job): Promise<void> {
     await awaitWindow()
     const { table } = record.payload as { table: number }
-    const background = { ...this.#background(record.database), stopped: () => signal.aborted || this.#database.io.dead }
+    const database = this.#database
+    const statistics = (): unknown =>
+      database.knows(record.database) && database.catalog(record.database).statistics(table)
+    const before = statistics()
+    // An ANALYZE that has committed meanwhile makes this one needless.
+    const stopped = (): boolean => signal.aborted || database.io.dead || statistics() !== before
+    const background = { ...this.#background(record.database), stopped }
     await inBackground(background, record.owner, (session) => this.#read(session, table))
     signal.throwIfAborted()
   }

@@ -107,7 +107,7 @@ function* purgeDroppedColumns(session: WorkerContext, oid: number): Generator<St
   }
   yield* withClaims(session, function* () {
     const locked = session.catalog.relationOf(oid)
-    yield* rewriteWith(session, locked, locked, (values) => values)
+    yield* rewriteWith(session, locked, locked)
     return { tag: 'VACUUM' }
   })
 }

@@ -104,7 +104,7 @@ function* refreshPrimaryKey(
   })
   if (isSame) return restamp(session, table, key)
   yield* lockRelation(session, table.oid)
-  yield* rewriteWith(session, table, table, (values) => values)
+  yield* rewriteWith(session, table, table)
 }
 
 /** Throws check_violation for a row that now belongs in another partition. */

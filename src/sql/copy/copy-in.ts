@@ -2,7 +2,7 @@
 
 import type { CopyStmt } from '@pgsql/types'
 import { DbError, END, knobs, type Step, WAIT, YIELD } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
+import { ByteWriter, ValueSlice } from '../../encoding/index.ts'
 import type { Timer } from '../../io/index.ts'
 import { rowExclusive, rowShare } from '../../transaction/index.ts'
 import { ParameterTypes } from '../bind/context.ts'
@@ -44,7 +44,6 @@ import { decodeUtf8 } from '../types/string/code-points.ts'
 import { TextType } from '../types/string/text.ts'
 import type { Type, Value } from '../types/type.ts'
 import { rowBytes } from '../types/value-bytes.ts'
-import { ValueSlice } from '../types/value-slice.ts'
 import { BinaryReader } from './binary-reader.ts'
 import { CsvReader } from './csv-reader.ts'
 import {

@@ -14,7 +14,9 @@ import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { relay } from '../execute/awaited.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
-import { Movable } from '../execute/operators/movable.ts'
+import { copiedColumns } from '../execute/modify/write-inputs.ts'
+import { MovableRun } from '../execute/operators/movable.ts'
+import { ResultRows } from '../execute/vector/result-rows.ts'
 import type { Node } from '../parse/parser.ts'
 import { locksFor } from '../plan/partition-reach.ts'
 import { lockList, makePlan } from '../plan/plan.ts'
@@ -24,7 +26,7 @@ import { relyOnWritten } from '../session/portals/plan-locks.ts'
 import { asOwner } from '../session/restricted.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
-import type { Value } from '../types/type.ts'
+import type { Type, Value } from '../types/type.ts'
 import { initialAcl } from './access/grants.ts'
 import { requireRelationOwner } from './access/privileges.ts'
 import {
@@ -285,14 +287,21 @@ export function fill(
   return table.relkind === 'm' ? asOwner(session, table.owner, write) : write()
 }
 
-function rowsInto(session: DdlContext, table: RelationDescriptor): RowSink {
+/** A sink, with the types of the columns that it takes as stored bytes, by position. */
+type CopyingSink = RowSink & { readonly copied?: readonly (Type | undefined)[] }
+
+function rowsInto(session: DdlContext, table: RelationDescriptor): CopyingSink {
   const { writer, x } = writerFor(session, table)
-  return (row) => {
+  const columns = copiedColumns(writer)
+  const sink: RowSink = (row) => {
     const key = writer.keyOf(x, row)
     if (!writer.appendable) return relay(session, x, insertRow(writer, x, row, key, undefined))
     if (!writer.append(x, row, key)) writer.put(x, row, key)
     return undefined
   }
+  return Object.assign(sink, {
+    copied: writer.options.access.types.map((type, i) => (columns.has(i + 1) ? type : undefined)),
+  })
 }
 
 /** @param openSink is called once the query has its locks and its snapshot */
@@ -300,7 +309,7 @@ function* runQuery(
   session: DdlContext,
   query: Query,
   { text, parameters, values }: Omit<Source, 'node'>,
-  openSink: () => RowSink,
+  openSink: () => CopyingSink,
 ): Generator<Step, number, void> {
   parameters.values = values
   const plan = makePlan(session.bindContext(text, parameters), query, session.tables, session.tableRows)
@@ -317,14 +326,21 @@ function* runQuery(
   session.running = x
   session.systemRows.refresh()
   for (const reset of plan.resets) reset(x)
-  const operator = plan.isMovable ? new Movable(plan) : plan.operator
+  const { operator } = plan
+  const columns = plan.outputs.map((slot, i) => ({ slot, takes: (type: Type) => type.oid === sink.copied?.[i]?.oid }))
+  const source =
+    operator.hasBatches && sink.copied?.some(Boolean) && !plan.builder.hasEffects
+      ? new ResultRows(operator, columns)
+      : operator
+  const movable = plan.isMovable ? Object.assign(new MovableRun(x, plan, false), { source }) : undefined
+  x.readsAllRows = true
   operator.open(x)
   let rows = 0
   for (;;) {
     x.startSlice()
     let step: Step
     try {
-      step = operator.next(x)
+      step = (movable ?? source).next(x)
     } catch (error) {
       if (error !== suspended) throw error
       step = x.suspendedStep
@@ -341,6 +357,7 @@ function* runQuery(
     if (session.sliceSpent) yield YIELD
   }
   yield* runChecks(x)
+  movable?.close()
   operator.close(x)
   return rows
 }

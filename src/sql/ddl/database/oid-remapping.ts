@@ -71,9 +71,9 @@ export function* renumberLike(
     },
   }
   if (partitioning === undefined)
-    yield* rewriteWith(session, table, after, (values) =>
-      own.map((c) => (c === undefined ? null : values[c.number - 1])),
-    )
+    yield* rewriteWith(session, table, after, {
+      convert: (values) => own.map((c) => (c === undefined ? null : values[c.number - 1])),
+    })
   else saved(session, after)
   for (const part of partitioning?.parts ?? []) yield* renumberLike(session, model, session.catalog.relationOf(part))
 }

@@ -29,6 +29,7 @@ import { Execution, patiently, suspended } from '../../execute/execution.ts'
 import { LargeValueReader, readFoundRow } from '../../execute/large-values.ts'
 import { EntryWriter, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
+import { copiedColumns } from '../../execute/modify/write-inputs.ts'
 import { Progress } from '../../execute/progress.ts'
 import { AssemblingCursor, anyOutOfLine } from '../../execute/scan/assembling-cursor.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
@@ -245,7 +246,7 @@ export function* createIndex(
       yield* fillIndex(session, table, saved(session, next), oid)
       return { table: session.catalog.relationOf(table.oid), index: oid }
     }
-    yield* rewriteTable(session, table, next, (values) => values)
+    yield* rewriteTable(session, table, next)
   }
   const replacedStorages = session.catalog.relation(table.oid)?.replacedStorages
   return { table: saved(session, { ...next, replacedStorages }), index: oid }
@@ -277,12 +278,15 @@ export function* forEachRow(
   only?: readonly number[],
   /** Must read as the cursor does. */
   largeValues = new LargeValueReader(session.transaction(), session, access, 'latest', only, false),
+  /** See `RowDecoder`. */
+  copied?: ReadonlySet<number>,
 ): Generator<Step, void, void> {
   requireCapability(access.descriptor, 'rewrite', 'a command that reads all stored rows')
   const { columns } = access.descriptor
   const decoder = RowDecoder.byPosition(
     access,
     columns.flatMap((c) => (c.dropped || only?.includes(c.number) === false ? [] : c.number)),
+    copied,
   )
   yield* forEachBatch(session, cursor, largeValues, function* ({ count, slabs, slab, keyStart, keyEnd, valueStart }) {
     for (let i = 0; i < count; i++) {
@@ -378,7 +382,6 @@ function* fillEntries(
   const mayList = replicationOf(table) === 'consensus'
   const entries = new SortedBuild(session, terms, mayList && snapshot === undefined)
   const index = unordered?.index ?? compiled
-  const { columns, include } = index.access.info
   const key = new ByteWriter(64)
   const addRow = (row: Uint8Array, values: Value[]): Generator<Step, void, void> | undefined => {
     if (unordered === undefined) {
@@ -401,7 +404,7 @@ function* fillEntries(
     progress.done++
     return entries.catchUp()
   }
-  const only = index.needsRegisters ? undefined : [...columns.map((c) => c.column), ...include]
+  const only = index.inputs.some((column) => column <= 0) ? undefined : index.inputs
   try {
     const cursor = snapshot?.cursor(rowSpan(before)) ?? x.tx.cursor(rowSpan(before), { latest: 'locked' })
     const largeValues = new LargeValueReader(
@@ -412,7 +415,7 @@ function* fillEntries(
       only,
       false,
     )
-    if (only !== undefined && (unordered === undefined || terms !== undefined)) {
+    if (!index.needsRegisters && (unordered === undefined || terms !== undefined)) {
       const source = { x, access, writer, index }
       yield* forEachBatch(session, cursor, largeValues, (batch) => entries.addBatch(batch, source, progress))
     } else yield* forEachRow(session, access, addRow, cursor, undefined, only, largeValues)
@@ -497,24 +500,32 @@ export function* duplicateKeyError(
   })
 }
 
+export interface Rewriting {
+  readonly convert: (values: Value[]) => Value[]
+  /** The only columns whose values it reads or replaces. The others are copied as bytes. 0 is the whole row, which is the default. */
+  readonly columns?: readonly number[]
+}
+
+const unchangedRows: Rewriting = { convert: (values) => values, columns: [] }
+
 /** Copies all rows to the new form of the table, with its own keys and indexes. Old storages are dropped at commit. */
 export function rewriteTable(
   session: DdlContext,
   source: RelationDescriptor | TableAccess,
   after: RelationDescriptor,
-  convert: (values: Value[], x: Execution) => Value[],
+  rewriting = unchangedRows,
 ): Generator<Step, void, void> {
   const before = 'descriptor' in source ? source.descriptor : source
   requireCapability(before, 'rewrite', 'a command that rewrites the rows')
   tableDefiners.of(before).rewriting?.(session, before)
-  return asOwner(session, after.owner, () => copyRows(session, source, after, convert))
+  return asOwner(session, after.owner, () => copyRows(session, source, after, rewriting))
 }
 
 function* copyRows(
   session: DdlContext,
   source: RelationDescriptor | TableAccess,
   after: RelationDescriptor,
-  convert: (values: Value[], x: Execution) => Value[],
+  { convert, columns = [0] }: Rewriting,
 ): Generator<Step, void, void> {
   const old = 'descriptor' in source ? source : session.tables.access(session.catalog, source)
   const before = old.descriptor
@@ -543,7 +554,18 @@ function* copyRows(
   }
   progress.enter('seq scanning heap')
   try {
-    yield* forEachRow(session, old, (_key, row) => write(convert(row, x)))
+    const readsAll = columns.some((n) => n === 0 || before.columns[n - 1]?.virtual)
+    const copied = readsAll ? undefined : copiedColumns(writer).difference(new Set(columns))
+    yield* forEachRow(
+      session,
+      old,
+      (_key, row) => write(convert(row)),
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+      copied,
+    )
     yield* runChecks(x)
   } finally {
     progress.end()

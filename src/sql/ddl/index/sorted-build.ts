@@ -1,7 +1,7 @@
 /** Fills a new index from an external sort of its entries, which also finds the duplicates of a unique one. */
 
 import { END, knobs, type MemoryAccount, probe, ROW, type Steps, sameBytes, WAIT, YIELD } from '../../../base/index.ts'
-import { type ByteWriter, copyOf } from '../../../encoding/index.ts'
+import { type ByteWriter, copyOf, ValueSlice } from '../../../encoding/index.ts'
 import {
   type EntryBatch,
   ExternalSorter,
@@ -26,7 +26,6 @@ import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import type { Value } from '../../types/type.ts'
-import { ValueSlice } from '../../types/value-slice.ts'
 import { looseEntries, PostingLists } from './posting-lists.ts'
 
 /** An index, and the table that it is built from. */

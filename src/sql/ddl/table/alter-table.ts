@@ -740,6 +740,6 @@ function* dropPrimary(session: DdlContext, table: RelationDescriptor, c: Constra
     session.change('relation', oid, { ...other, storage: session.newOid() })
   }
   const access = table
-  yield* rewriteTable(session, access, { ...bare, storage }, (values) => values)
+  yield* rewriteTable(session, access, { ...bare, storage })
   session.change('relation', index.oid, undefined)
 }

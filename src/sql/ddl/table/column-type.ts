@@ -27,6 +27,7 @@ import { deparse } from '../../deparse/expression.ts'
 import { referencesTo } from '../../execute/constraints/foreign-keys.ts'
 import { operatorClasses } from '../../functions/registry.ts'
 import { type Node, parse } from '../../parse/parser.ts'
+import { inputsOf } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import {
@@ -127,9 +128,10 @@ function* applyTypes(
   // An empty table needs new storage too: an older snapshot would decode its deleted rows as the new types.
   if (table.storage === 0 || table.partitioning !== undefined) return void saved(session, retyped)
   const layout = retyped.columns.filter((c) => !c.dropped).map((c) => c.number)
+  const columns = computed.flatMap(({ column, value }) => [column.number, ...inputsOf(value!)])
   const empties = computed.some(({ valuesStay }) => !valuesStay)
   const emptiedStorage = empties ? table.storage : table.emptiedStorage
-  yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, convert)
+  yield* rewriteWith(session, table, { ...retyped, layouts: [layout], emptiedStorage }, { convert, columns })
   const now = session.catalog.relationOf(table.oid)
   for (const c of now.constraints)
     if (c.check && c.validated && columnsOf(c.check).some((n) => changes.get(n)?.value))

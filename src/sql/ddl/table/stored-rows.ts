@@ -113,7 +113,9 @@ export function* withoutField(
     for (const c of holder.columns)
       if (holding(session, table.rowType)(c.type)) forgetStatisticsOf(session, holder, c.number)
     if (holder.partitioning === undefined)
-      yield* rewriteWith(session, source, holder, (values) => values.map((v, i) => convert(holder.columns[i].type, v)))
+      yield* rewriteWith(session, source, holder, {
+        convert: (values) => values.map((v, i) => convert(holder.columns[i].type, v)),
+      })
   }
   yield* rebuildRowKeys(
     session,
@@ -135,7 +137,7 @@ export function* rebuildRowKeys(
   for (const oid of new Set(keyed.filter((table) => !rewritten.includes(table)))) {
     yield* lockRelation(session, oid)
     const table = session.catalog.relationOf(oid)
-    if (table.partitioning === undefined) yield* rewriteWith(session, table, table, (values) => values)
+    if (table.partitioning === undefined) yield* rewriteWith(session, table, table)
   }
 }
 

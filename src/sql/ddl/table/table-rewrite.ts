@@ -10,11 +10,11 @@ import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { type Eval, Execution } from '../../execute/execution.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import { compile } from '../../plan/expressions/compile.ts'
-import { standaloneWriter } from '../../plan/modify/plan-modify.ts'
+import { inputsOf, standaloneWriter } from '../../plan/modify/plan-modify.ts'
 import type { Expr } from '../../query.ts'
 import type { Value } from '../../types/type.ts'
 import { contextOf, type DdlContext } from '../context.ts'
-import { rewriteTable } from '../index/indexes.ts'
+import { type Rewriting, rewriteTable } from '../index/indexes.ts'
 import { mayQuery, type RowConversion, withPrecomputedRows } from './precomputed-rows.ts'
 
 /** Rewrites all rows with a column's value computed for each. */
@@ -32,7 +32,12 @@ export function* recompute(
     return out
   }
   const rewrite = (rows: RowConversion): Generator<Step, void, void> =>
-    rewriteWith(session, before, { ...after, emptiedStorage: before.storage }, rows)
+    rewriteWith(
+      session,
+      before,
+      { ...after, emptiedStorage: before.storage },
+      { convert: rows, columns: [column, ...inputsOf(value)] },
+    )
   if (!mayQuery(session, value)) return yield* rewrite(convert)
   // The function may read the new column, which is NULL until the rewrite.
   session.change('relation', after.oid, {
@@ -47,7 +52,7 @@ export function* rewriteWith(
   session: DdlContext,
   source: RelationDescriptor | TableAccess,
   after: RelationDescriptor,
-  convert: (values: Value[]) => Value[],
+  rewriting?: Rewriting,
 ): Generator<Step, void, void> {
   const before = 'descriptor' in source ? source.descriptor : source
   const storage = session.newOid()
@@ -58,7 +63,7 @@ export function* rewriteWith(
     session.change('relation', index.oid, { ...index, storage: own ? storage : session.newOid() })
   }
   // The old rows are read by the old form of the table, whose descriptor still has its own storage.
-  yield* rewriteTable(session, source, { ...after, storage }, (values) => convert(values))
+  yield* rewriteTable(session, source, { ...after, storage }, rewriting)
 }
 
 /** Returns a function of a row's values. Call it inside `asOwner`: the first call compiles the expression with the current role. */

@@ -214,12 +214,7 @@ export function tableWith(
 }
 
 /** The referenced row of a child's values must be there. */
-function* checkParent(
-  x: Execution,
-  child: RelationDescriptor,
-  c: Constraint,
-  values: readonly Value[],
-): Writing {
+function* checkParent(x: Execution, child: RelationDescriptor, c: Constraint, values: readonly Value[]): Writing {
   const key = keyValues(c.columns, values)
   if (!(yield* hasParent(x, child, c, key)) && !isDry(x)) throw noParent(x, child, c, key)
 }

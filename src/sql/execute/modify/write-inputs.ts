@@ -1,6 +1,6 @@
 /** The columns that a row writer's indexes and generated columns depend on, and what follows from them for a change. */
 import type { Value } from '../../types/type.ts'
-import type { CompiledIndex, WriterOptions } from './row-writer.ts'
+import type { CompiledIndex, RowWriter, WriterOptions } from './row-writer.ts'
 
 /** The attribute numbers that an index or a generated column is computed from. 0 is the whole row. */
 export type Inputs = readonly number[]
@@ -31,6 +31,16 @@ export function indexedColumns(options: WriterOptions): number[] {
   const inputs = allIndexes(options).flatMap((index) => index.inputs)
   return options.access.descriptor.columns.flatMap(({ number, dropped }) =>
     !dropped && inputs.some((n) => n === number || n <= 0) ? number : [],
+  )
+}
+
+/** The variable-width columns that an insertion only copies into the row, so that a `ValueSlice` may stand for their values. */
+export function copiedColumns({ options, deletesByKey }: RowWriter): Set<number> {
+  const { descriptor, keyColumns, tableLayout, types } = options.access
+  if (!deletesByKey || tableLayout !== undefined) return new Set()
+  const read = [...keyColumns, ...indexedColumns(options)]
+  return new Set(
+    descriptor.columns.flatMap(({ number: n }) => (types[n - 1].storage === 'bytes' && !read.includes(n) ? n : [])),
   )
 }
 

@@ -5,7 +5,7 @@
  */
 import { TextCache } from '../../../base/index.ts'
 import type { RowLayout } from '../../../encoding/index.ts'
-import { readFixed, readInt64 } from '../../../encoding/index.ts'
+import { readFixed, readInt64, ValueSlice } from '../../../encoding/index.ts'
 import type { Cell, Slab } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -20,8 +20,20 @@ export class RowDecoder {
   readonly #current: Decode
   readonly #currentId: number
 
-  /** @param columns attribute numbers; `registers[i]` receives column i. */
-  constructor(access: TableAccess, columns: readonly number[], registers: readonly number[]) {
+  /** By index in `columns`. Each is overwritten by the next row. */
+  readonly #slices: readonly (ValueSlice | undefined)[]
+
+  /**
+   * @param columns attribute numbers; `registers[i]` receives column i.
+   * @param copied variable-width columns whose values may come as a `ValueSlice`
+   */
+  constructor(
+    access: TableAccess,
+    columns: readonly number[],
+    registers: readonly number[],
+    copied?: ReadonlySet<number>,
+  ) {
+    this.#slices = copied === undefined ? [] : columns.map((n) => (copied.has(n) ? new ValueSlice() : undefined))
     this.access = access
     this.columns = columns
     this.registers = registers
@@ -29,6 +41,7 @@ export class RowDecoder {
       access.current,
       columns.map((n) => access.positions[n - 1]),
       registers,
+      this.#slices,
     )
     this.#currentId = access.current.id
   }
@@ -44,11 +57,12 @@ export class RowDecoder {
   }
 
   /** Decodes column n into element n - 1. */
-  static byPosition(access: TableAccess, columns: readonly number[]): RowDecoder {
+  static byPosition(access: TableAccess, columns: readonly number[], copied?: ReadonlySet<number>): RowDecoder {
     return new RowDecoder(
       access,
       columns,
       columns.map((n) => n - 1),
+      copied,
     )
   }
 
@@ -59,8 +73,12 @@ export class RowDecoder {
     const positions = access.positionsOf[access.layout(columns.layout).id]
     for (let i = 0; i < registers.length; i++) {
       const n = this.columns[i] - 1
-      r[registers[i]] =
-        positions[n] < 0 ? access.missing[n] : valueInCell(columns.cell(positions[n], at), access.types[n])
+      const cell = positions[n] < 0 ? undefined : columns.cell(positions[n], at)
+      const slice = i < this.#slices.length ? this.#slices[i] : undefined
+      if (cell === undefined) r[registers[i]] = access.missing[n]
+      else if (slice === undefined || cell === null || cell.isNumber)
+        r[registers[i]] = valueInCell(cell, access.types[n])
+      else r[registers[i]] = slice.set(cell.slab.bytes, cell.start, cell.end, cell.slab)
     }
   }
 
@@ -91,7 +109,12 @@ export function valueInCell(cell: Cell | null, type: Type): Value {
 const made = new TextCache<(codecs: readonly unknown[], int64: typeof readInt64) => Decode>(2000, 1_000_000)
 
 /** Straight-line code for these columns of this layout; shared by plans that read the same ones alike. */
-function makeDecode(layout: RowLayout, positions: readonly number[], registers: readonly number[]): Decode {
+function makeDecode(
+  layout: RowLayout,
+  positions: readonly number[],
+  registers: readonly number[],
+  slices: readonly (ValueSlice | undefined)[],
+): Decode {
   const lines: string[] = []
   const codecs: unknown[] = []
   for (let i = 0; i < positions.length; i++) {
@@ -99,7 +122,7 @@ function makeDecode(layout: RowLayout, positions: readonly number[], registers: 
     const offset = layout.offsets[p]
     const target = `r[${registers[i]}]`
     const isNull = `(b[s + ${2 + (p >> 3)}] & ${1 << (p & 7)}) !== 0`
-    lines.push(`${target} = ${isNull} ? null : ${reader(layout, p, offset, codecs)};`)
+    lines.push(`${target} = ${isNull} ? null : ${reader(layout, p, offset, codecs, slices[i])};`)
   }
   const source = lines.join('\n')
   let make = made.get(source)
@@ -110,7 +133,13 @@ function makeDecode(layout: RowLayout, positions: readonly number[], registers: 
   return make!(codecs, readInt64)
 }
 
-function reader(layout: RowLayout, p: number, offset: number, codecs: unknown[]): string {
+function reader(
+  layout: RowLayout,
+  p: number,
+  offset: number,
+  codecs: unknown[],
+  slice: ValueSlice | undefined,
+): string {
   switch (layout.kinds[p]) {
     case 'i32':
       return `v.getInt32(s + ${offset})`
@@ -127,7 +156,7 @@ function reader(layout: RowLayout, p: number, offset: number, codecs: unknown[])
     case 'f32':
       return `v.getFloat32(s + ${offset})`
     case 'bytes': {
-      const codec = codecs.push(layout.codecs[p]) - 1
+      const codec = codecs.push(slice === undefined ? layout.codecs[p] : { decode: slice.set.bind(slice) }) - 1
       const end = layout.endsStart + 4 * offset
       const base = layout.variableStart
       const from = offset === 0 ? `s + ${base}` : `s + ${base} + v.getUint32(s + ${end - 4})`

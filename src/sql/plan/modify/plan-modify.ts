@@ -126,7 +126,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   return tablePlanners.of(descriptor).writer(options, context.names.catalog, scope.query)
 }
 
-function inputsOf(expr: Expr): number[] {
+export function inputsOf(expr: Expr): number[] {
   const columns = new Set<number>()
   addColumns(expr, columns)
   return [...columns]

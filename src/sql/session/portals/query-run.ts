@@ -9,7 +9,7 @@ import { Execution, type Operator } from '../../execute/execution.ts'
 import { Delete } from '../../execute/modify/modify.ts'
 import { MovableRun } from '../../execute/operators/movable.ts'
 import { StatementDriver } from '../../execute/statement-driver.ts'
-import { ResultRows } from '../../execute/vector/result-rows.ts'
+import { ResultRows, textColumn } from '../../execute/vector/result-rows.ts'
 import type { Plan } from '../../plan/plan.ts'
 import type { Field, RowSink } from '../../session-api.ts'
 import type { Value } from '../../types/type.ts'
@@ -175,7 +175,9 @@ export class QueryRun extends StatementDriver {
     const streams = maxRows === 0 && !this.#holds && !this.#mayBeUncertain && this.#stored === undefined
     const isLong = estimatedRows >= knobs.minVectorEntries && fields !== undefined && !builder.hasEffects
     const source =
-      streams && isLong && sink.takesSlices && operator.hasBatches ? new ResultRows(operator, fields) : operator
+      streams && isLong && sink.takesSlices && operator.hasBatches
+        ? new ResultRows(operator, fields.map(textColumn))
+        : operator
     this.x.readsAllRows = maxRows === 0
     if (this.#movable !== undefined) this.#movable.source = source
     return this.#movable ?? source

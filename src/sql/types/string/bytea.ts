@@ -5,13 +5,12 @@
  */
 
 import { compareBytes, DbError } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
+import type { ByteWriter, ValueSlice } from '../../../encoding/index.ts'
 import { BaseType, invalidSyntax } from '../base-type.ts'
 import { keyBytes, skipKeyBytes } from '../key-encoding.ts'
 import { forNative, utf8Bytes } from '../scratch.ts'
 import { byteValue } from '../shared-buffer.ts'
 import type { TypeContext } from '../type.ts'
-import type { ValueSlice } from '../value-slice.ts'
 import { decodeLatin1 } from './code-points.ts'
 
 /** Decodes hexadecimal digits; blanks between pairs are allowed. */

@@ -7,11 +7,10 @@
  */
 
 import { DbError } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
+import type { ByteWriter, ValueSlice } from '../../../encoding/index.ts'
 import { BaseType } from '../base-type.ts'
 import { keyText, skipKeyText } from '../key-encoding.ts'
 import type { TypeContext } from '../type.ts'
-import type { ValueSlice } from '../value-slice.ts'
 import { decodeText } from './client-text.ts'
 import { codePointLength, compareText, decodeUtf8, slicePoints, utf8Length } from './code-points.ts'
 

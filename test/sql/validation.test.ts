@@ -76,3 +76,15 @@ for (const nodes of [1, 3])
       assert.deepEqual((await tx.query('select id from child where id = 0')).rows, [])
     })
   })
+
+test('a concurrent refresh writes only the rows that differ, and locks them in batches', async (t) => {
+  await using cluster = await simCluster({ nodes: 3, seed: 1 })
+  const client = cluster.connect(3)
+  await client.script(`create table base as select i as id, 0 as n from generate_series(1, 4000) i;
+    create materialized view shown as table base; create unique index on shown (id); update base set n = 1 where id % 4 = 0`)
+  const puts = t.mock.method(TransactionState.prototype, 'put').mock
+  await client.query('refresh materialized view concurrently shown')
+  const { requests } = (puts.calls[0].this as TransactionState).run
+  assert.ok(puts.callCount() < 2100 && requests < 100, `${puts.callCount()} writes and ${requests} requests`)
+  assert.deepEqual((await client.query('select sum(n)::int from shown')).rows, [{ sum: 1000 }])
+})

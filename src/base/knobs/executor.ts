@@ -34,6 +34,8 @@ export const executorKnobs = {
   maxUnpackedChecks: threshold(65_536, 0, 3),
   /** REFRESH … CONCURRENTLY stages all of a view's rows again if more change, because single changes stay in memory until the commit. */
   maxInPlaceRefreshRows: threshold(100_000, 2),
+  /** It writes a view of up to this many rows whole, and of a larger one only the rows that differ. */
+  maxWholeRefreshRows: threshold(1000, 1),
   /** Rows store a longer enum label as another text, as after a rename. No label exceeds the default. */
   maxStoredLabelLength: threshold(63, 0),
   checkBlockBytes: threshold(256 * 1024, 128, 1),

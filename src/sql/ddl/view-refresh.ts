@@ -6,12 +6,14 @@ import type { RelationDescriptor } from '../catalog/descriptors.ts'
 import { relay } from '../execute/awaited.ts'
 import type { Execution } from '../execute/execution.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
+import { forEachPrefetched } from '../execute/prefetch.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import { asOwner } from '../session/restricted.ts'
 import { newestVersion } from '../session/transaction/table-locks.ts'
 import type { Value } from '../types/type.ts'
+import { rowBytes } from '../types/value-bytes.ts'
 import { contextOf, type DdlContext } from './context.ts'
-import { forEachRow, writerFor } from './index/indexes.ts'
+import { forEachRow, insertRow, writerFor } from './index/indexes.ts'
 import { saved } from './table/constraints.ts'
 import { forEachRowAtSnapshot, type RowChanges, type RowSink, ViewDifference } from './view-difference.ts'
 import { replaceRows } from './view-replacement.ts'
@@ -19,13 +21,11 @@ import { replaceRows } from './view-replacement.ts'
 /**
  * Call it under the view's EXCLUSIVE lock.
  * @param runQuery passes the rows of the view's query to a sink
- * @param openInserter returns a sink that inserts into the view and checks its unique indexes
  */
 export function* refreshInPlace(
   session: DdlContext,
   access: TableAccess,
   runQuery: (sink: RowSink) => Steps<unknown>,
-  openInserter: () => RowSink,
 ): Steps {
   const view = access.descriptor
   // PostgreSQL's plain REFRESH writes rows that every snapshot sees, so a later refresh replaces them without a conflict.
@@ -36,7 +36,8 @@ export function* refreshInPlace(
   function* write(): Steps {
     yield* runQuery(result.add)
     // A small view is written whole, and so keeps the order of its query.
-    const isWhole = !isSnapshotOld && result.count <= knobs.maxInPlaceRefreshRows && (yield* isSmall(session, access))
+    const most = Math.min(knobs.maxInPlaceRefreshRows, isRebuilt ? Number.POSITIVE_INFINITY : knobs.maxWholeRefreshRows)
+    const isWhole = !isSnapshotOld && result.count <= most && (yield* hasAtMost(session, access, most))
     const changes = isWhole || isRebuilt ? undefined : yield* result.changes(isSnapshotOld)
     if (!isWhole && changes === undefined) return yield* replaceRows(session, access, result, isSnapshotOld)
     if (isWhole) probe('inPlaceRefresh')
@@ -44,7 +45,7 @@ export function* refreshInPlace(
     // Raises the schema fence.
     saved(session, { ...view })
     yield* deleteRows(session, access, changes)
-    yield* result.replay(openInserter(), changes?.inserted)
+    yield* insertRows(session, view.oid, result, changes?.inserted)
   }
   try {
     yield* asOwner(session, view.owner, write)
@@ -61,10 +62,36 @@ function* isChangedSinceSnapshot(session: DdlContext, { oid }: RelationDescripto
   return (yield* newestVersion(session, descriptorKey(session.databaseOid, 'relation', oid, 0))) > tx.snapshot
 }
 
-function* isSmall(session: DdlContext, access: TableAccess): Steps<boolean> {
+function* hasAtMost(session: DdlContext, access: TableAccess, most: number): Steps<boolean> {
   let rows = 0
-  yield* forEachRow(session, access, () => void rows++, undefined, knobs.maxInPlaceRefreshRows + 1, [])
-  return rows <= knobs.maxInPlaceRefreshRows
+  yield* forEachRow(session, access, () => void rows++, undefined, most + 1, [])
+  return rows <= most
+}
+
+/** Inserts rows of the result, and locks the keys of their unique indexes a window at a time. */
+function* insertRows(
+  session: DdlContext,
+  view: number,
+  result: ViewDifference,
+  only: ReadonlySet<number> | undefined,
+): Steps {
+  const { writer, x } = writerFor(session, session.catalog.relationOf(view))
+  const rows: { values: Value[]; key: Uint8Array }[] = []
+  let bytes = 0
+  const flush = (): Steps => {
+    bytes = 0
+    return relay(
+      session,
+      x,
+      forEachPrefetched(x, rows.splice(0), ({ values, key }) => insertRow(writer, x, values, key, undefined)),
+    )
+  }
+  yield* result.replay((values) => {
+    rows.push({ values, key: writer.keyOf(x, values) })
+    bytes += rowBytes(values)
+    return rows.length < knobs.prefetchWindowRows && bytes < knobs.maxBatchValueBytes ? undefined : flush()
+  }, only)
+  yield* flush()
 }
 
 /** Without `changes`, it deletes all rows. */

@@ -377,7 +377,7 @@ function* refresh(session: DdlContext, node: any, text: string): Command {
   const hasKey = access.indexes.some(({ info }) => info.unique)
   if (node.concurrent && !node.skipData && !view.unpopulated && hasKey) {
     const run = (sink: RowSink) => runQuery(session, view.view!, sent(node, text), () => sink)
-    yield* refreshInPlace(session, access, run, () => rowsInto(session, session.catalog.relationOf(view.oid)))
+    yield* refreshInPlace(session, access, run)
   } else if (!node.skipData && mayReadItself(session, view)) yield* refreshThroughSpool(session, view, sent(node, text))
   else {
     yield* replaceStorage(session, view, node.skipData === true)

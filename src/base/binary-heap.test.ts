@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { heapPop, heapPush } from './binary-heap.ts'
 
 const isLess = (a: number, b: number): boolean => a < b
 
-test('a heap always pops its least item', () => {
+test('a heap always pops its least item', async () => {
   const steps = fc.array(fc.option(fc.nat(20), { freq: 3 }), { size: 'large' })
   const agreesWithSorting = fc.property(steps, (items) => {
     const [heap, sorted]: number[][] = [[], []]
@@ -17,5 +17,5 @@ test('a heap always pops its least item', () => {
       }
     }
   })
-  fc.assert(agreesWithSorting, { seed: 1 })
+  await fc.assert(agreesWithSorting, { seed: 1 })
 })

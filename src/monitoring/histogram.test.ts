@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Histogram } from './histogram.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 
-test('quantiles are within 12.5 %, and counts below a power of two are exact', () => {
+test('quantiles are within 12.5 %, and counts below a power of two are exact', async () => {
   const durations = fc.array(fc.oneof(fc.nat(100), fc.nat(2 ** 32 - 1)), { minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(durations, fc.nat(32), (all, power) => {
       const histogram = new Histogram()
       for (const micros of all) histogram.add(micros)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DbError } from '../base/index.ts'
 import {
   accessExclusive,
@@ -41,9 +41,9 @@ test('a stronger mode that comes too late goes back without the one held before'
   assert.deepEqual(locks.heldBy(a), [{ key: 't', mode: accessShare }])
 })
 
-test('whatever is asked for, no two hold what conflicts, nobody waits for nobody, and all come to their end', () => {
+test('whatever is asked for, no two hold what conflicts, nobody waits for nobody, and all come to their end', async () => {
   const step = fc.record({ who: fc.nat(4), key: fc.constantFrom('t', 'u', 'v'), mode: fc.nat(7), ends: fc.nat(7) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { size: 'medium' }), (steps) => {
       const { locks, owners } = setUp()
       const waits = (owner: LockOwner) => owner.waiting?.granted === false

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { applyEdits } from '../../src/client/live/edits.ts'
 import { ForwardedQuery } from '../../src/client/live/forwarded-query.ts'
 import { SharedSubscription } from '../../src/client/live/shared-subscription.ts'

@@ -1,7 +1,7 @@
 /** A consumer with the source's unique indexes can apply each commit's changes one by one. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { open } from '../../src/client/index.ts'
 
 const db = await open(':memory:')

@@ -42,7 +42,7 @@ test('every node and field that is not listed is rejected', () => {
   for (const [type, fields] of nodes) {
     if (!(type in readFields)) assertRejected(type, {})
     for (const name of [...fields.keys(), 'ofALaterVersion'])
-      if (name !== 'location' && !known.has(`${type}.${name}`)) assertRejected(type, { [name]: true })
+      if (!/(^|_)location$/.test(name) && !known.has(`${type}.${name}`)) assertRejected(type, { [name]: true })
   }
 })
 

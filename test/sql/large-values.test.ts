@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { maxTimestamp, storageOfKey } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { LargeValueReader } from '../../src/sql/execute/large-values.ts'
@@ -50,7 +50,7 @@ async function exercise(db: Client, storedValues: (storage: number) => Promise<n
   await using changes = db.changes('t')
   await changes.started
   const step = fc.tuple(fc.nat(statements.length - 1), fc.nat(9), fc.nat(99))
-  for (const [kind, id, tag] of fc.sample(step, { seed, numRuns: count, unbiased: true })) {
+  for (const [kind, id, tag] of await fc.sample(step, { seed, numRuns: count, unbiased: true })) {
     const sql = statements[kind](id, tag)
     await db.script(sql)
     assert.deepEqual((await db.query(wrong)).rows, [], `seed ${seed}: wrong value after ${sql}`)

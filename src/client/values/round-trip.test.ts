@@ -1,7 +1,7 @@
 /** Each way into the database either returns a value unchanged or rejects it. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { jsonOf, readJson } from '../../encoding/json.ts'
 import { open } from '../open/open.ts'
 
@@ -55,10 +55,10 @@ for (const [name, route] of Object.entries(routes))
       await assert.rejects(route([value]), invalid, String(value))
   })
 
-test('any number and any integer is written as it was read', () => {
+test('any number and any integer is written as it was read', async () => {
   const numbers = fc.double({ noNaN: true, noDefaultInfinity: true })
-  fc.assert(fc.property(numbers, (n) => readJson(jsonOf(n)) === n))
-  fc.assert(fc.property(fc.bigInt(-(10n ** 20n), 10n ** 20n), (n) => jsonOf(readJson(`[${n}]`)) === `[${n}]`))
+  await fc.assert(fc.property(numbers, (n) => readJson(jsonOf(n)) === n))
+  await fc.assert(fc.property(fc.bigInt(-(10n ** 20n), 10n ** 20n), (n) => jsonOf(readJson(`[${n}]`)) === `[${n}]`))
   assert.equal(readJson('1e400'), 10n ** 400n)
 })
 

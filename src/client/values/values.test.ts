@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { RowMaker } from './rows.ts'
 import { fragment, identifier, renderTemplate } from './sql-template.ts'
 import { formatCopyValue, formatValue, parseArray, parserOf } from './values.ts'
@@ -30,8 +30,8 @@ test('timestamps with a zone', () => {
   assert.equal(parse('294276-12-31 23:59:59+00'), '294276-12-31 23:59:59+00')
 })
 
-test('arrays: what is written is read back', () => {
-  fc.assert(
+test('arrays: what is written is read back', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.string({ unit: 'binary' })), { maxLength: 6 }), (items) => {
       assert.deepEqual(parseArray(formatValue(items, 0) as string, String), items)
     }),

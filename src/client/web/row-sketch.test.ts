@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { applyEdits } from '../live/edits.ts'
 import { RequestedQuery, reportOf } from '../offline/device-request.ts'
 import { emptyState } from '../offline/device-state.ts'
@@ -9,7 +9,7 @@ import { resumeFrom } from './row-sketch.ts'
 
 const { seed } = reportOf(emptyState(''), '', [])
 
-test('any list is rebuilt from the sketch of any other, with duplicates and moved rows', () => {
+test('any list is rebuilt from the sketch of any other, with duplicates and moved rows', async () => {
   const values = fc.array(fc.nat(40), { minLength: 2, maxLength: 300, size: 'max' })
   const splices = fc.array(fc.tuple(fc.nat(300), fc.nat(5), fc.array(fc.nat(50), { maxLength: 3 })))
   const property = fc.property(values, splices, (before, changes) => {
@@ -30,5 +30,5 @@ test('any list is rebuilt from the sketch of any other, with duplicates and move
       cells = resumed
     }
   })
-  fc.assert(property, { seed: Number(process.env.SEED ?? 1), numRuns: 150 })
+  await fc.assert(property, { seed: Number(process.env.SEED ?? 1), numRuns: 150 })
 })

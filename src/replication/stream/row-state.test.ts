@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteWriter } from '../../encoding/index.ts'
 import { framesOf, Reassembler } from './frames.ts'
 import { StateReader, writeState } from './row-codec.ts'
@@ -30,12 +30,12 @@ const histories = fc
     return states
   })
 
-test('merging is commutative, associative and idempotent', () => {
+test('merging is commutative, associative and idempotent', async () => {
   const laws = ([a, b, c]: RowState[]) =>
     sameState(merge(a, b), merge(b, a)) &&
     sameState(merge(merge(a, b), c), merge(a, merge(b, c))) &&
     sameState(merge(a, a), a)
-  fc.assert(fc.property(histories, laws), { seed, numRuns: 500 })
+  await fc.assert(fc.property(histories, laws), { seed, numRuns: 500 })
 })
 
 test("a write supersedes another peer's version that it has seen, also at a peer that gets both", () => {
@@ -45,7 +45,7 @@ test("a write supersedes another peer's version that it has seen, also at a peer
   assert.deepEqual(merge(first, second).siblings, second.siblings)
 })
 
-test('states survive encoding, and frames that arrive reversed and twice', () => {
+test('states survive encoding, and frames that arrive reversed and twice', async () => {
   const roundTrip = (states: RowState[]) => {
     const out = new ByteWriter()
     for (const state of states) writeState(out, state, 2)
@@ -58,5 +58,5 @@ test('states survive encoding, and frames that arrive reversed and twice', () =>
       states,
     )
   }
-  fc.assert(fc.property(histories, roundTrip), { seed })
+  await fc.assert(fc.property(histories, roundTrip), { seed })
 })

@@ -1,7 +1,7 @@
 /** Replay: fast-check prints the seed and the path of what failed; FC_SEED and FC_PATH run it again. */
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DbError } from '../../base/index.ts'
 import { decodeCellRow, encodeCellRow } from './cell-codec.ts'
 import {
@@ -145,9 +145,9 @@ function shown({ life, cells }: CellRow) {
   }
 }
 
-function agree(join: Join, runs: number): void {
-  fc.assert(
-    fc.property(steps, fc.infiniteStream(fc.nat(1000)), (script, dice) => {
+async function agree(join: Join, runs: number) {
+  await fc.assert(
+    fc.property(steps, fc.iterator(fc.nat(1000), { minLength: Number.POSITIVE_INFINITY }), (script, dice) => {
       const { all, at } = play(script, join)
       if (all.length === 0) return
       const joined = (ds: readonly CellRow[]) => ds.reduce((a, b) => join(a, b))
@@ -166,13 +166,13 @@ function agree(join: Join, runs: number): void {
   )
 }
 
-function laws(join: Join, runs: number): void {
+async function laws(join: Join, runs: number) {
   const row = steps.map((script) => {
     const { at } = play(script, joinRows)
     return at.map((p) => p.row)
   })
   const equal = (a: CellRow, b: CellRow, what: string) => assert.deepEqual(encodeCellRow(a), encodeCellRow(b), what)
-  fc.assert(
+  await fc.assert(
     fc.property(row, ([a, b, c]) => {
       if (a === undefined || b === undefined) return
       equal(join(a, a), a, 'idempotent')
@@ -266,16 +266,16 @@ const planted: Record<string, Join> = {
 }
 
 for (const [what, join] of Object.entries(planted)) {
-  test(`a planted bug is found: ${what}`, () => {
-    assert.throws(() => {
-      laws(join, 1000)
-      agree(join, 1500)
+  test(`a planted bug is found: ${what}`, async () => {
+    await assert.rejects(async () => {
+      await laws(join, 1000)
+      await agree(join, 1500)
     })
   })
 }
 
-test('bytes that are no row are refused, and nothing else happens', () => {
-  fc.assert(
+test('bytes that are no row are refused, and nothing else happens', async () => {
+  await fc.assert(
     fc.property(steps, fc.nat(), fc.nat(255), (script, at, byte) => {
       const { all } = play(script, joinRows)
       if (all.length === 0) return

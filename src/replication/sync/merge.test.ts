@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../../base/index.ts'
 import {
   ByteOutput,
@@ -48,17 +48,17 @@ const text = ({ standing, others }: Cell): string => [standing, ...others].map((
 
 type Join = (a: Cell, b: Cell) => Cell
 
-function laws(join: Join, cell: fc.Arbitrary<Cell> = cells, numRuns = 2_000): void {
+async function laws(join: Join, cell: fc.Arbitrary<Cell> = cells, numRuns = 2_000) {
   const options = { numRuns, seed: 4 }
-  fc.assert(
+  await fc.assert(
     fc.property(cell, (a) => assert.equal(text(join(a, a)), text(a))),
     options,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(cell, cell, (a, b) => assert.equal(text(join(a, b)), text(join(b, a)))),
     options,
   )
-  fc.assert(
+  await fc.assert(
     fc.property(cell, cell, cell, (a, b, c) => assert.equal(text(join(join(a, b), c)), text(join(a, join(b, c))))),
     options,
   )
@@ -77,17 +77,17 @@ const many = fc
     return joinCells(cell, { standing: cell.standing, others: own })
   })
 
-test('the laws hold for more values than are kept, and for refused ones', () => {
-  laws(joinCells, many, 60)
+test('the laws hold for more values than are kept, and for refused ones', async () => {
+  await laws(joinCells, many, 60)
   const keepsTheFirst: Join = (a, b) => ({
     ...joinCells(a, b),
     others: [...a.others, ...b.others].slice(0, othersKept),
   })
-  assert.throws(() => laws(keepsTheFirst, many, 60), /Property failed/)
+  await assert.rejects(() => laws(keepsTheFirst, many, 60), /Property failed/)
 })
 
-test('of the others events go before refused values; what travels, and its name, is the same with or without these', () => {
-  fc.assert(
+test('of the others events go before refused values; what travels, and its name, is the same with or without these', async () => {
+  await fc.assert(
     fc.property(many, (cell) => {
       const { standing, others } = cell
       assert.ok(others.length <= othersKept)
@@ -105,22 +105,26 @@ test('of the others events go before refused values; what travels, and its name,
   )
 })
 
-test('joining what is new, in any order and repeated, is joining all that there is', () => {
-  fc.assert(
-    fc.property(fc.array(record, { minLength: 1, maxLength: 8 }), fc.infiniteStream(fc.nat()), (records, draws) => {
-      const full = records.reduce(joinCells)
-      const again = [...records, ...records.slice(0, 2)]
-        .map((r) => ({ r, at: draws.next().value as number }))
-        .sort((a, b) => a.at - b.at)
-        .map(({ r }) => r)
-      assert.equal(text(again.reduce(joinCells)), text(full))
-    }),
+test('joining what is new, in any order and repeated, is joining all that there is', async () => {
+  await fc.assert(
+    fc.property(
+      fc.array(record, { minLength: 1, maxLength: 8 }),
+      fc.iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY }),
+      (records, draws) => {
+        const full = records.reduce(joinCells)
+        const again = [...records, ...records.slice(0, 2)]
+          .map((r) => ({ r, at: draws.next().value as number }))
+          .sort((a, b) => a.at - b.at)
+          .map(({ r }) => r)
+        assert.equal(text(again.reduce(joinCells)), text(full))
+      },
+    ),
     { numRuns: 2_000, seed: 5 },
   )
 })
 
-test('an erasure takes all away; of values the smallest hash stands and the others are kept', () => {
-  fc.assert(
+test('an erasure takes all away; of values the smallest hash stands and the others are kept', async () => {
+  await fc.assert(
     fc.property(fc.array(record, { minLength: 1, maxLength: 8 }), (records) => {
       const { standing, others } = records.reduce(joinCells)
       if (records.some((r) => isRedaction(r.standing.record))) {
@@ -135,7 +139,7 @@ test('an erasure takes all away; of values the smallest hash stands and the othe
   )
 })
 
-test('the laws find joins that are none', () => {
+test('the laws find joins that are none', async () => {
   const lastWins: Join = (_, b) => b
   const keepsAll: Join = (a, b) => ({ ...joinCells(a, b), others: [...a.others, ...b.others, b.standing] })
   const erasureIsAValue: Join = (a, b) => {
@@ -143,5 +147,5 @@ test('the laws find joins that are none', () => {
     const standing = smaller ? a.standing : b.standing
     return { standing, others: isRedaction(standing.record) ? [] : joinCells(a, b).others }
   }
-  for (const wrong of [lastWins, keepsAll, erasureIsAValue]) assert.throws(() => laws(wrong), /Property failed/)
+  for (const wrong of [lastWins, keepsAll, erasureIsAValue]) await assert.rejects(() => laws(wrong), /Property failed/)
 })

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes, DbError } from '../../base/index.ts'
 import { SimRandom } from '../../testing/sim-random.ts'
 import { formatUlid, maxUlidMs, parseUlid, putUlidTime, UlidSource, ulidTimeMs } from './index.ts'
@@ -9,8 +9,8 @@ fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 
 const bytes16 = fc.uint8Array({ minLength: 16, maxLength: 16 })
 
-test('text and bytes say the same, and sort alike', () => {
-  fc.assert(
+test('text and bytes say the same, and sort alike', async () => {
+  await fc.assert(
     fc.property(bytes16, bytes16, (a, b) => {
       const [x, y] = [formatUlid(a), formatUlid(b)]
       assert.deepEqual(parseUlid(x), a)

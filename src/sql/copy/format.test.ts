@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteWriter } from '../../encoding/index.ts'
 import { textOid } from '../types/oids.ts'
 import { builtinType } from '../types/registry.ts'
@@ -83,9 +83,9 @@ const formats: [name: string, options: CopyOptions][] = [
 ]
 
 for (const [name, options] of formats) {
-  test(`COPY's ${name} format reads what it wrote`, () => {
+  test(`COPY's ${name} format reads what it wrote`, async () => {
     const type = builtinType(textOid)
-    fc.assert(
+    await fc.assert(
       fc.property(rows, cuts, fc.boolean(), (values, lengths, scans) => {
         // A NULL of '' in text format cannot be told from an empty text: PostgreSQL reads NULL too.
         const wanted = values.map((r) =>
@@ -106,7 +106,7 @@ test('numbers in escapes name bytes', () => {
   assert.deepEqual(rows, [['éAA', '.x', 'q']])
 })
 
-test('plain CSV records are read as all others are', () => {
+test('plain CSV records are read as all others are', async () => {
   const piece = fc.constantFrom(
     'a',
     'bc',
@@ -143,5 +143,5 @@ test('plain CSV records are read as all others are', () => {
       assert.deepEqual(outcome(true), outcome(false))
     },
   )
-  fc.assert(property, { numRuns: 5000 })
+  await fc.assert(property, { numRuns: 5000 })
 })

@@ -70,6 +70,7 @@ export function checkSyntax(statement: Node, database: string | undefined, text 
       const value = node[name]
       const field = rule.fields.get(name)
       if (value === undefined || field?.isIgnored) continue
+      if (field === undefined && name.endsWith('_location')) continue
       if (field === undefined) throw unsupported(clauseName(`${type}.${name}`))
       if (field.values?.includes(value as string) === false) throw unsupported(clauseName(value as string))
       if (field.type !== undefined) push(field.type, value)

@@ -218,13 +218,13 @@ export const readFields: Readonly<Record<string, string>> = {
   WithClause: 'ctes recursive',
 }
 
-/** Fields that are safe to ignore, besides `location`. */
+/** Fields that are safe to ignore, besides `location` and those that end in `_location`. */
 export const ignoredFields: readonly { readonly reason: string; readonly fields: string }[] = [
   {
     reason: 'A position in the text, or a hint for query fingerprints.',
     fields: `
     A_Expr.rexpr_list_start A_Expr.rexpr_list_end A_ArrayExpr.list_start A_ArrayExpr.list_end
-    VariableSetStmt.jumble_args JsonTablePathSpec.name_location`,
+    VariableSetStmt.jumble_args`,
   },
   {
     reason: 'The grammar gives it one value in supported statements.',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Effort, withEffort } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import { type TokenQuery, textSearch } from '../indexes/inverted/token-query.ts'
@@ -60,9 +60,9 @@ function survives(type: Type, value: unknown): void {
   assert.equal(type.skipKey(key.copy(), 0), length)
 }
 
-test('vectors and queries survive their texts, their bytes and their keys', () => {
-  fc.assert(fc.property(vectors, (v) => survives(vectorType, v)))
-  fc.assert(fc.property(queries, (q) => survives(queryType, q)))
+test('vectors and queries survive their texts, their bytes and their keys', async () => {
+  await fc.assert(fc.property(vectors, (v) => survives(vectorType, v)))
+  await fc.assert(fc.property(queries, (q) => survives(queryType, q)))
 })
 
 function stored(vector: TsVector): TsVector {
@@ -71,11 +71,11 @@ function stored(vector: TsVector): TsVector {
   return vectorType.decode(out.copy(), 0, out.length)
 }
 
-test('a stored vector finds the lexemes of a decoded one, also where positions look like letters or ends of words', () => {
+test('a stored vector finds the lexemes of a decoded one, also where positions look like letters or ends of words', async () => {
   const word = fc.string({ unit: fc.constantFrom(...'\x01abé'), minLength: 1, maxLength: 4 })
   const places = fc.array(fc.constantFrom(1, 2, 0x61, 0x100, 0x200, 0x4001, 0x6100, 0x6162, 0xc3a9), { maxLength: 4 })
   const entries = fc.array(fc.tuple(word, places), { maxLength: 100, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(entries, word, fc.boolean(), (entries, text, isPrefix) => {
       const vector = vectorOf(new Map(entries))
       const found = (one: TsVector): unknown[] => one.lexemes(new Term(text, isPrefix)).map((lexeme) => lexeme.places)
@@ -93,8 +93,8 @@ test('a lookup in a stored vector skips most words', () => {
   })
 })
 
-test('bytes that are none are refused', () => {
-  fc.assert(
+test('bytes that are none are refused', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(vectorType, queryType), (bytes, type) => {
       try {
         type.format(type.decode(bytes, 0, bytes.length), undefined as never)
@@ -112,9 +112,9 @@ function finds(query: TokenQuery, tokens: readonly string[]): boolean {
   return tokens.some((token) => (query.kind === 'prefix' ? token.startsWith(query.token) : token === query.token))
 }
 
-test('an index search finds every document that matches, and an exact one no other', () => {
+test('an index search finds every document that matches, and an exact one no other', async () => {
   let [matching, exact] = [0, 0]
-  fc.assert(
+  await fc.assert(
     fc.property(vectors, queries, (v, q) => {
       const { query, isExact } = textSearch(q.root!, 0)
       const isMatch = matches(v, q)
@@ -132,7 +132,7 @@ test('an index search finds every document that matches, and an exact one no oth
   assert.ok(matching > 100 && exact > 20)
 })
 
-test('tokens are the whole text, in order', () => {
+test('tokens are the whole text, in order', async () => {
   const part = fc.constantFrom(
     'foo',
     'a1',
@@ -151,7 +151,7 @@ test('tokens are the whole text, in order', () => {
     '~',
     '+',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 12 }), (parts) => {
       const text = parts.join('')
       let read = ''

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteWriter } from '../../encoding/index.ts'
 import { SqlArray } from './container/array.ts'
 import { isoStyle } from './datetime/date-styles.ts'
@@ -173,8 +173,8 @@ function assertSame(type: Type, got: Value, wanted: Value, what: string): void {
 }
 
 for (const [name, type, arbitrary] of cases) {
-  test(`${name}: text and binary forms come back`, () => {
-    fc.assert(
+  test(`${name}: text and binary forms come back`, async () => {
+    await fc.assert(
       fc.property(arbitrary, (value) => {
         const shown = type.format(value, context)
         assertSame(type, type.parse(shown, -1, context), value, 'parse(format(v))')
@@ -191,8 +191,8 @@ for (const [name, type, arbitrary] of cases) {
     )
   })
 
-  test(`${name}: keys sort as values do, and end where they say`, () => {
-    fc.assert(
+  test(`${name}: keys sort as values do, and end where they say`, async () => {
+    await fc.assert(
       fc.property(arbitrary, arbitrary, (a, b) => {
         const x = encoded((out) => type.encodeKey(a, out))
         const y = encoded((out) => type.encodeKey(b, out))
@@ -213,11 +213,11 @@ for (const [name, type, arbitrary] of cases) {
   })
 }
 
-test('timestamptz comes back in every zone', () => {
+test('timestamptz comes back in every zone', async () => {
   for (const zone of ['UTC', 'America/New_York', 'Asia/Kolkata', 'Australia/Lord_Howe', '<+03>-03', 'Europe/London']) {
     const local = contextIn(zone)
     const type = builtinType(1184)
-    fc.assert(
+    await fc.assert(
       // Within a day of the ends, local times are outside what input takes, here as in PostgreSQL.
       fc.property(
         micros.filter(

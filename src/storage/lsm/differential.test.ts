@@ -6,7 +6,7 @@
  */
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { scaled } from '../../../test/scale.ts'
 import { END, WAIT } from '../../base/index.ts'
 import { WriteSetBuilder } from '../../encoding/index.ts'

@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import zlib from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { zstdCompress, zstdDecompress } from './zstd.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 
 const { zstdCompressSync, zstdDecompressSync } = zlib
 
-test('reused contexts read and write the frames of the public functions, without calling them', (t) => {
+test('reused contexts read and write the frames of the public functions, without calling them', async (t) => {
   const spies = [t.mock.method(zlib, 'zstdCompressSync'), t.mock.method(zlib, 'zstdDecompressSync')]
   const property = fc.property(fc.uint8Array({ minLength: 1, maxLength: 300 }), fc.nat(400_000), (pattern, length) => {
     const raw = Buffer.alloc(length, pattern)
     assert.ok(raw.equals(zstdDecompressSync(zstdCompress(raw))))
     assert.ok(raw.equals(zstdDecompress(zstdCompressSync(raw), length)))
   })
-  fc.assert(property, { numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
   assert.deepEqual(
     spies.map((spy) => spy.mock.callCount()),
     [0, 0],

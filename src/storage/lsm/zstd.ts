@@ -46,6 +46,8 @@ const compressor = new Context(() => zlib.createZstdCompress(level()))
 const decompressor = new Context(() => zlib.createZstdDecompress())
 
 export function zstdCompress(raw: Uint8Array): Uint8Array {
+  // After a finished frame, Node writes nothing for an empty input.
+  if (raw.length === 0) compressor.discard()
   // More than zstd's bound for data that does not compress.
   const out = Buffer.allocUnsafe(raw.length + (raw.length >> 7) + 128)
   const length = compressor.run(raw, out)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { KeyTable } from './key-table.ts'
 import { textKey } from './key-text.ts'
 import { type KeyWalk, SortedKeys } from './sorted-keys.ts'
@@ -13,7 +13,7 @@ function rest(walk: KeyWalk): string[] {
   return out
 }
 
-test('walks give what was there at their start, in order and once, whatever is added between them', () => {
+test('walks give what was there at their start, in order and once, whatever is added between them', async () => {
   const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\xff'), maxLength: 4 })
   const step = fc.record({
     added: fc.array(key),
@@ -22,7 +22,7 @@ test('walks give what was there at their start, in order and once, whatever is a
     sought: key,
     reverse: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { size: 'medium' }), (steps) => {
       const table = new KeyTable()
       const keys = new SortedKeys(table)

@@ -1,7 +1,7 @@
 /** HISTORIES sets the number of generated histories, SEED draws others, and SHRINK=0 reports a failure as it was drawn. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Client, type LiveOptions, open } from '../../../src/client/index.ts'
 import { scaled } from '../../scale.ts'
 import { histories, reached, runHistory, template } from './histories.ts'
@@ -23,7 +23,7 @@ test('devices end equal to their queries, and each mutation is applied once or r
 
 /** Draws histories until one fails with that message. A planted bug has other symptoms too. */
 async function requireCaught(wrap: (db: Client) => Client, message: RegExp): Promise<void> {
-  for (const steps of fc.sample(histories, { seed, numRuns: 100 }))
+  for (const steps of await fc.sample(histories, { seed, numRuns: 100 }))
     if (
       await runHistory(origin, steps, wrap).then(
         () => false,

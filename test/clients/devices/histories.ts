@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as turn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Client, DbError } from '../../../src/client/index.ts'
 import { createOfflineClient } from '../../../src/client/offline/offline-client.ts'
 import { holdsWithin } from '../../wait.ts'

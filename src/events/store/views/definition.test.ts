@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { DbError } from '../../../base/index.ts'
 import { aggregates } from './aggregate.ts'
 import { viewFromDefinition } from './index.ts'
@@ -59,7 +59,7 @@ test('a definition groups and aggregates by pointers; what an aggregate cannot u
   ])
 })
 
-test('aggregates do not depend on the order of values, and what is removed was never there', () => {
+test('aggregates do not depend on the order of values, and what is removed was never there', async () => {
   const value = fc.oneof(fc.double({ noNaN: true, noDefaultInfinity: true }), fc.integer(), fc.string(), fc.boolean())
   const list = fc.array(fc.record({ key: fc.nat(1000), value }), { maxLength: 12 })
   for (const [name, aggregate] of Object.entries(aggregates)) {
@@ -68,7 +68,7 @@ test('aggregates do not depend on the order of values, and what is removed was n
       values.reduce((state, v) => aggregate.add(state, v.value, key(v.key)), aggregate.empty())
     const unique = list.map((l) => [...new Map(l.map((v) => [v.key, v])).values()])
     const shuffled = unique.chain((l) => fc.tuple(fc.constant(l), fc.shuffledSubarray(l, { minLength: l.length })))
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, fc.nat(12), ([values, others], at) => {
         assert.deepEqual(aggregate.result(of(values)), aggregate.result(of(others)), name)
         if (aggregate.remove === undefined || values.length === 0) return

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { builtinType } from '../../types/registry.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { aggregateOf, functionsByName } from '../registry.ts'
@@ -37,7 +37,7 @@ const cases: [name: string, type: number, value: fc.Arbitrary<Value>][] = [
 ]
 
 for (const [name, type, value] of cases) {
-  test(`${name}(${builtinType(type).name}) forgets what left the frame`, () => {
+  test(`${name}(${builtinType(type).name}) forgets what left the frame`, async () => {
     const row = functionsByName(name).find((candidate) => candidate.args[0] === type)!
     const code = aggregateOf(row)!
     const result = builtinType(row.result)
@@ -47,7 +47,7 @@ for (const [name, type, value] of cases) {
       const out = code.finish(state, context)
       return out === null ? null : result.format(out, context)
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(value, { maxLength: 12 }), fc.nat(12), (values, leave) => {
         const gone = Math.min(leave, values.length)
         const moving = code.moving ?? code

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { jsts } from './libraries.ts'
 import { isPlainlySimple } from './paths.ts'
 
-test('a plainly simple ring is valid for JSTS, and many valid ones are recognised', () => {
+test('a plainly simple ring is valid for JSTS, and many valid ones are recognised', async () => {
   const { geom, operation } = jsts()
   const factory = new geom.GeometryFactory()
   const coordinate = fc.integer({ min: 0, max: 6 }).map((n) => n / 10)
   let simple = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(coordinate, coordinate), { minLength: 3, maxLength: 6 }), (open) => {
       const ring = [...open, open[0]]
       if (!isPlainlySimple(ring.flat())) return

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { parseJson } from './json-parser.ts'
 import { compareJsonb, formatJsonb, type Jsonb, JsonObject } from './jsonb.ts'
@@ -29,9 +29,9 @@ function check(text: string): void {
   }
 }
 
-test('a stored value equals the parsed one, also after its bytes are reused', () => {
+test('a stored value equals the parsed one, also after its bytes are reused', async () => {
   const texts = fc.json({ stringUnit: 'binary' }).filter((text) => !text.includes('\\u0000'))
-  fc.assert(fc.property(texts, check), { seed: 1, numRuns: 500 })
+  await fc.assert(fc.property(texts, check), { seed: 1, numRuns: 500 })
   for (const number of ['0', '-0.00', '1.50', '999999999999999', '9007199254740993', '1e30']) check(`{"n": ${number}}`)
 })
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { numericOid } from '../oids.ts'
 import { builtinType } from '../registry.ts'
@@ -18,15 +18,15 @@ function encoded(value: Numeric): string {
   return out.bytes.toString('hex')
 }
 
-test('a small numeric is stored as it would be from a bigint', () => {
+test('a small numeric is stored as it would be from a bigint', async () => {
   const property = fc.property(coefficients, fc.nat(20), (coefficient, scale) => {
     assert.equal(encoded(new Numeric(coefficient, scale)), encoded(new Numeric(BigInt(coefficient), scale)))
   })
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
 })
 
-test('a short text is read as it would be with an exponent', () => {
+test('a short text is read as it would be with an exponent', async () => {
   const texts = fc.string({ unit: fc.constantFrom(...'0019.-'), minLength: 1, maxLength: 17 })
   const property = fc.property(texts, (text) => assert.deepEqual(parseNumeric(text), parseNumeric(`${text}e0`)))
-  fc.assert(property, { numRuns: 2000 })
+  await fc.assert(property, { numRuns: 2000 })
 })

@@ -1,7 +1,7 @@
 /** Round trips of the number codecs and of whole column blocks. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   ByteWriter,
   type ColumnKind,
@@ -51,14 +51,16 @@ test('each kind of series gets its codec', () => {
   assert.ok(plateaus.bytes < 1.2 * maxColumnarEntries)
 })
 
-test('numbers keep their bits', () => {
+test('numbers keep their bits', async () => {
   const most = Number.MAX_SAFE_INTEGER
   const extremes = [0, -0, most, -most, 2 ** 49, 2 ** 25, 5e-324, Number.MAX_VALUE, 1 / 0, -1 / 0, 0.1 + 0.2, -0.01]
   for (const a of extremes) for (const b of extremes) roundTrip([a, b, b, a, 1])
   for (let bits = 0; bits < 54; bits++) roundTrip(series((i) => (i % 3 === 0 ? 2 ** bits - 1 : i % 2)))
   const kinds = [fc.double({ noNaN: true }), fc.maxSafeInteger(), fc.integer(), fc.integer().map((n) => n / 1000)]
-  for (const kind of kinds) fc.assert(fc.property(fc.array(kind, { minLength: 1 }), (all) => void roundTrip(all)))
-  fc.assert(fc.property(fc.array(fc.float({ noNaN: true }), { minLength: 1 }), (all) => void roundTrip(all, true)))
+  for (const kind of kinds) await fc.assert(fc.property(fc.array(kind, { minLength: 1 }), (all) => void roundTrip(all)))
+  await fc.assert(
+    fc.property(fc.array(fc.float({ noNaN: true }), { minLength: 1 }), (all) => void roundTrip(all, true)),
+  )
 })
 
 const int8 = fc.oneof(fc.integer(), fc.constantFrom(-(2n ** 63n), 2n ** 63n - 1n, 2n ** 53n, 2 ** 53 - 1))
@@ -213,8 +215,8 @@ function checkValue(run: Run, row: number, kinds: readonly StoredKind[], positio
   }
 }
 
-test('a column block gives back the same bytes and values, whatever its NULLs, keys, layouts, stamps and versions', () => {
-  fc.assert(
+test('a column block gives back the same bytes and values, whatever its NULLs, keys, layouts, stamps and versions', async () => {
+  await fc.assert(
     fc.property(blocks, ([kinds, entries, isTimeSeries]) => {
       const run = byColumn(blockOf(kinds, entries), kinds, isTimeSeries)
       const { columnCount, exceptions, layout } = run.columns!
@@ -278,7 +280,7 @@ test('a scan decompresses the large strings of a block only if it reads them', (
   assert.ok(stored.length < raw.length / 2)
 })
 
-test('a numeric is taken as an integer only if that restores its bytes', () => {
+test('a numeric is taken as an integer only if that restores its bytes', async () => {
   const group = fc.constantFrom(0, 1, 10, 9999, 10_000)
   const stored = fc.tuple(
     fc.integer({ min: -3, max: 4 }),
@@ -287,7 +289,7 @@ test('a numeric is taken as an integer only if that restores its bytes', () => {
     fc.array(group, { maxLength: 5 }),
   )
   let taken = 0
-  fc.assert(
+  await fc.assert(
     fc.property(stored, ([weight, sign, scale, groups]) => {
       const out = new ByteWriter()
       for (const word of [groups.length, weight & 0xffff, sign, scale, ...groups]) out.u16(word)

@@ -7,7 +7,7 @@ import { copyOf } from '../encoding/index.ts'
 import { forNoKeyUpdate } from './lock-table.ts'
 import type { ReadSpan } from './read-set.ts'
 import type { StandaloneTransaction } from './standalone-transaction.ts'
-import { DuplicateKey } from './transaction.ts'
+import { conflict, DuplicateKey } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
 
 type Search = Generator<Step, Uint8Array | undefined, void>
@@ -15,9 +15,10 @@ type Search = Generator<Step, Uint8Array | undefined, void>
 /** Whether the transaction may have appended the key. Staged keys are known only by their bounds. */
 export function mayHaveAppended(transaction: TransactionState, key: Uint8Array): boolean {
   if (transaction.tailOf(key) === undefined) return false
-  const span = transaction.overlay.staged(storageOfKey(key))?.span
+  const { overlay } = transaction
+  const span = overlay.staged(storageOfKey(key))?.span
   return (
-    transaction.overlay.find(key) >= 0 ||
+    overlay.pager.consult(() => overlay.find(key) >= 0, true) ||
     (span !== undefined && Buffer.compare(key, span.start) >= 0 && Buffer.compare(key, span.end!) < 0)
   )
 }
@@ -27,7 +28,9 @@ export function* checkAppends(transaction: StandaloneTransaction): Generator<Ste
   const { store, probe: found } = transaction
   const { appenders } = store
   for (;;) {
-    const rival = [...appenders].find(([other]) => overlap(transaction, other) || overlap(other, transaction))
+    const rival = [...appenders].find(([other]) =>
+      other.overlay.pager.consult(() => overlap(transaction, other) || overlap(other, transaction), true),
+    )
     if (rival !== undefined) {
       yield transaction.waitUntil(rival[1])
       continue
@@ -71,8 +74,10 @@ function* findLocked(transaction: StandaloneTransaction, storage: number): Searc
     const locks = other.rowLocks
     for (let id = 0; id < locks.size && other !== transaction && !other.ended; id++) {
       if ((id + 1) % knobs.appendSliceKeys === 0) yield YIELD
-      if (locks.mode(id) < forNoKeyUpdate || locks.storage(id) !== storage) continue
-      if (yield* hasAppended(transaction, locks.key(id))) return locks.key(id)
+      const read = () => locks.mode(id) >= forNoKeyUpdate && locks.storage(id) === storage && locks.key(id)
+      const key = locks.pager.consult(read, undefined)
+      if (key === undefined) throw conflict("another transaction's locks could not be read")
+      if (key && (yield* hasAppended(transaction, key))) return key
     }
   }
   return undefined

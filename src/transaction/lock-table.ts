@@ -309,7 +309,7 @@ export class LockTable {
     const filter = (this.#filter ??= new KeyFilter(this.#locks.keys()))
     if (filter.mayHave(key) && this.#locks.has(keyText(key, 0, key.length))) return false
     if (this.#implicit.size > 1)
-      for (const [holder, locks] of this.#implicit) if (holder !== owner && locks.modeOfKey(key) >= 0) return false
+      for (const [holder, locks] of this.#implicit) if (holder !== owner && heldMode(locks, key) >= 0) return false
     return true
   }
 
@@ -335,7 +335,7 @@ export class LockTable {
   /** Whether another owner's lock conflicts with the mode. */
   blocks(owner: LockOwner | undefined, key: string, mode: number): boolean {
     for (const [holder, locks] of this.#implicit)
-      if (holder !== owner && (1 << locks.modeOf(key)) & this.#conflicts[mode]) return true
+      if (holder !== owner && (1 << heldMode(locks, key)) & this.#conflicts[mode]) return true
     return this.#locks.get(key)?.othersHold(owner, this.#conflicts[mode]) === true
   }
 
@@ -430,10 +430,14 @@ export class LockTable {
   #makeExplicit(owner: LockOwner, key: string): Lock | undefined {
     let lock: Lock | undefined
     for (const [holder, locks] of this.#implicit) {
-      const mode = holder === owner ? -1 : locks.modeOf(key)
-      if (mode >= 0) lock = new Lock(key, holder, 1 << mode)
+      const mode = holder === owner ? -1 : heldMode(locks, key)
+      if (mode >= 0) (lock ??= new Lock(key, holder, 0)).add(holder, 1 << mode)
     }
-    if (lock !== undefined) this.#enter(lock)
+    if (lock === undefined) return undefined
+    // The other holder's lock may only be assumed.
+    const own = this.#implicit.get(owner)?.modeOf(key) ?? -1
+    if (own >= 0) lock.add(owner, 1 << own)
+    this.#enter(lock)
     return lock
   }
 
@@ -470,6 +474,11 @@ export class LockTable {
     if (this.#closed.size > 0) this.#closed.delete(lock.key)
     if (this.#locks.size > knobs.keptLockEntries && this.#locks.delete(lock.key)) this.#filter?.count(lock.key, -1)
   }
+}
+
+/** Returns another owner's mode on a row, or -1. An owner whose pages are unreadable is assumed to hold it. */
+function heldMode(locks: LockSet, key: string | Uint8Array): number {
+  return locks.pager.consult(() => (typeof key === 'string' ? locks.modeOf(key) : locks.modeOfKey(key)), forUpdate)
 }
 
 function grant(wait: LockWait): void {

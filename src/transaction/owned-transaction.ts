@@ -89,6 +89,8 @@ export interface OwnedTransaction extends Transaction {
   makeStorage(storage: number): void
 
   savepoint(): Savepoint
+  /** Does a bounded part of `rollbackTo`. Returns false if the rest is short. Until that is done, the transaction must not be used. */
+  undoSlice(savepoint: Savepoint): boolean
   /** Undoes the writes since the savepoint, and returns the locks to their modes at that time. */
   rollbackTo(savepoint: Savepoint): void
   /** The hook runs when the writes have committed, before locks are released. Only a cluster awaits its result. */

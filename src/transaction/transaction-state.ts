@@ -3,6 +3,7 @@ import {
   assert,
   DbError,
   END,
+  knobs,
   maxTimestamp,
   ROW,
   type Step,
@@ -436,6 +437,16 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
       upgrades: this.#upgradeCount,
       tableLocks: this.#tableLocks.length,
     }
+  }
+
+  undoSlice({ overlay, rowLocks, upgrades = 0 }: Savepoint): boolean {
+    this.#hadWritten = this.hasWritten
+    if (this.overlay.undoSlice(overlay)) return true
+    const keptLocks = Math.max(rowLocks, this.lockCount - knobs.undoSliceItems)
+    const keptUpgrades = Math.max(upgrades, this.#upgradeCount - knobs.undoSliceItems)
+    if (keptLocks === rowLocks && keptUpgrades === upgrades) return false
+    this.rollbackTo({ overlay, rowLocks: keptLocks, upgrades: keptUpgrades, tableLocks: this.#tableLocks.length })
+    return true
   }
 
   rollbackTo(savepoint: Savepoint): void {

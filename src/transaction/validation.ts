@@ -40,7 +40,7 @@ export function checkReads(
   for (const read of reads) {
     const step = store.visible > read.at ? store.engine.changed(read, read.at, maxTimestamp, found) : END
     if (step === WAIT) return false
-    if (step === ROW || inFlight.some(({ overlay }) => overlay.touches(read)))
+    if (step === ROW || inFlight.some(({ overlay }) => overlay.pager.consult(() => overlay.touches(read), true)))
       throw conflict('another transaction changed rows that it read')
   }
   return true

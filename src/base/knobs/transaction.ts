@@ -59,6 +59,10 @@ export const transactionKnobs = {
   pinnedPartitions: threshold(8, 1),
   /** Prefetched locks that may await their release. */
   spareLocks: threshold(32_768, 2),
+  /** Writes, or row locks, that a partial rollback undoes in one step. */
+  undoSliceItems: threshold(4096, 2),
+  /** Times that a commit retakes its lost row locks before it fails. */
+  maxLockRetakes: threshold(12, 4),
   /** Keys of a large commit that a leaseholder validates in one turn. */
   largeCommitSliceKeys: threshold(512, 3),
   /** How long a new leaseholder accepts the row locks of its predecessor. */

@@ -27,7 +27,7 @@ import type {
 } from '../session/contexts.ts'
 import { Cursor } from '../session/portals/cursor.ts'
 import type { Command, CommandTable } from '../session/portals/utility-portal.ts'
-import { releaseSavepoint } from '../session/transaction/savepoints.ts'
+import { releaseSavepoint, undoInSlices } from '../session/transaction/savepoints.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 
 export const transactionCommands: CommandTable = {
@@ -67,6 +67,7 @@ function* runTransaction(session: CommandContext, node: any): Command {
       return { tag: 'RELEASE' }
     case 'TRANS_STMT_ROLLBACK_TO':
       requireBlock(session, 'ROLLBACK TO SAVEPOINT')
+      yield* undoInSlices(session, node.savepoint_name)
       session.block.rollbackTo(node.savepoint_name)
       return { tag: 'ROLLBACK' }
     default:

@@ -113,9 +113,8 @@ export class Lookahead extends OneInput {
   next(x: Execution): Step {
     if (this.#stopped) return this.#passThrough(x)
     const { work, kind } = this.#options
-    // Even the leader of all partitions makes requests when it reads a leaderless table.
-    if (x.tx.run.requests > x.tx.run.barrierRequests && this.#prefetch.external)
-      this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
+    // A lease may have moved since `open`. Even the leader of all partitions makes requests when it reads a leaderless table.
+    if (x.tx.run.requests > x.tx.run.barrierRequests) this.#prefetcher ??= x.tx.prefetcher(this.#prefetch)
     const prefetcher = this.#prefetcher
     if (prefetcher === undefined) return this.input.next(x)
     if (this.#at === this.#count) {

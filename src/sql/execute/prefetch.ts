@@ -9,11 +9,13 @@ export function* forEachPrefetched<T>(
   items: readonly T[],
   work: (item: T) => DryRun,
 ): Generator<Step, void, void> {
-  const prefetcher =
-    x.tx.run.mode === 'normal' ? x.tx.prefetcher({ locking: true, dryRun: (_, i) => work(items[i]) }) : undefined
-  prefetcher?.start(items.length)
+  const options = { locking: true, dryRun: (_: Execution, i: number) => work(items[i]) }
+  let prefetcher: Prefetcher<Execution> | undefined
   try {
     for (let i = 0; i < items.length; i++) {
+      // A lease may move at any item.
+      if (prefetcher === undefined && x.tx.run.mode === 'normal')
+        (prefetcher = x.tx.prefetcher(options))?.start(items.length)
       for (let step: Step; prefetcher !== undefined && (step = prefetcher.before(x, i)) !== ROW; ) yield step
       if (x.tick()) yield YIELD
       yield* work(items[i])

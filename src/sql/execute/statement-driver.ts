@@ -10,6 +10,8 @@ import { type Execution, type Operator, suspended } from './execution.ts'
 
 /** The session's state before a statement (session/transaction/statement-undo.ts). */
 export interface RestartPoint {
+  /** Does a bounded part of `takeBack`. Returns false if the rest is short. */
+  undoSlice(): boolean
   takeBack(): void
   end(): void
 }
@@ -20,6 +22,8 @@ export abstract class StatementDriver {
   /** Without one, the enclosing statement restarts instead. */
   restartPoint: RestartPoint | undefined
   #checks: Generator<Step, void, void> | undefined
+  /** Set while the writes of a large statement are undone for its restart. */
+  #isUndoing = false
 
   protected abstract closeExecution(isRestart: boolean): void
   /** Opens a new `x` at a newer snapshot. */
@@ -31,6 +35,7 @@ export abstract class StatementDriver {
    * @param rerunnable the value of `RunState.rerunnable` during the step
    */
   protected step(source: Pick<Operator, 'next'>, isUnseen: boolean, rerunnable: boolean): Step {
+    if (this.#isUndoing) return this.#recover(rerunStatement, isUnseen)
     const { x } = this
     const { run } = x.tx
     const enclosing = run.rerunnable
@@ -47,6 +52,7 @@ export abstract class StatementDriver {
 
   /** Steps the foreign key checks and AFTER triggers: END, WAIT or YIELD. */
   check(mayRestart: boolean): Step {
+    if (this.#isUndoing) return this.#recover(rerunStatement, true)
     if (this.x.afterStatement.length === 0) return END
     try {
       return (this.#checks ??= runChecks(this.x)).next().value ?? END
@@ -62,13 +68,15 @@ export abstract class StatementDriver {
       throw new DbError('serialization_failure', 'could not serialize access due to concurrent update', {
         hint: 'The transaction might succeed if retried.',
       })
-    this.restart()
+    this.#isUndoing = this.restartPoint.undoSlice()
+    if (!this.#isUndoing) this.restart()
     return YIELD
   }
 
   /** Runs the statement again from the start. None of its rows may have been seen. */
   restart(): void {
     this.#checks = undefined
+    this.#isUndoing = false
     this.closeExecution(true)
     this.restartPoint!.takeBack()
     this.reopen()
@@ -76,6 +84,7 @@ export abstract class StatementDriver {
 
   close(): void {
     this.#checks?.return()
+    this.#isUndoing = false
     this.closeExecution(false)
     this.restartPoint?.end()
   }

@@ -17,6 +17,7 @@ import type { Block, Placed, Source, Statement } from '../parse/plpgsql/parser.t
 import type { RoutineContext } from '../session/contexts.ts'
 import { columnNames } from '../session/portals/call-portal.ts'
 import type { Cursor } from '../session/portals/cursor.ts'
+import { undoInSlices } from '../session/transaction/savepoints.ts'
 import { SqlArray } from '../types/container/array.ts'
 import { CompositeType, SqlRecord } from '../types/container/record.ts'
 import { boolOid, firstUserOid, int4Oid, recordOid, textOid, voidOid } from '../types/oids.ts'
@@ -149,7 +150,8 @@ export class Interpreter {
   *#handled(s: Block): Running<Jump> {
     const session = this.#session
     const depth = session.block.savepoints.length
-    session.block.savepoint(` block ${depth}`)
+    const name = ` block ${depth}`
+    session.block.savepoint(name)
     const { length } = this.#frame.names
     const { scope } = this.#frame
     const { at } = this.#level
@@ -166,7 +168,8 @@ export class Interpreter {
       if (session.reads !== undefined) session.reads.readsCatalog = true
       session.procedures.explain(error)
       this.#level.resume(at)
-      session.block.rollbackTo(` block ${depth}`)
+      yield* undoInSlices(session, name)
+      session.block.rollbackTo(name)
       restore?.()
     } finally {
       session.block.savepoints.length = depth

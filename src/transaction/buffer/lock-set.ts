@@ -58,7 +58,7 @@ export class LockSet {
 
   /** Of a large set: false if it has never held the key. */
   mayHaveHeld(text: string): boolean {
-    return this.#isClosed || this.#keys!.find(borrowKey(text), 0, text.length) >= 0
+    return this.#isClosed || this.pager.consult(() => this.#keys!.find(borrowKey(text), 0, text.length) >= 0, true)
   }
 
   /** Returns the id of the lock on a key, or -1 if none is held. */
@@ -148,7 +148,11 @@ export class LockSet {
   }
 
   /** Exact unless the set is bulk. Then a released lock counts too, and one that came out of order anywhere in its storage. */
-  mayHoldIn({ start, end }: Span): boolean {
+  mayHoldIn(span: Span): boolean {
+    return this.pager.consult(() => this.#mayHoldIn(span), true)
+  }
+
+  #mayHoldIn({ start, end }: Span): boolean {
     if (!this.isBulk) return !this.heldIn(start, end).next().done
     const keys = this.#keys!
     for (const storage of this.#unordered ?? [])

@@ -457,6 +457,13 @@ export class Overlay {
     if (this.#staged !== undefined) for (const staged of this.#staged) staged.seal()
   }
 
+  /** Drops the newest versions if more than a slice of them follow `mark`, and returns whether it did. */
+  undoSlice(mark: number): boolean {
+    const next = this.#next - fields * knobs.undoSliceItems
+    if (next > mark) this.rollback(next)
+    return next > mark
+  }
+
   /** Drops every version written since `mark`. */
   rollback(mark: number): void {
     for (const staged of this.#staged ?? []) staged.rollback(mark)

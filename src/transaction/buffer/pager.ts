@@ -66,6 +66,20 @@ export class Pager {
     throw failure
   }
 
+  /**
+   * Reads this transaction's pages for another transaction, which must not fail for them. If they are unreadable, `check` gets
+   * the error, and the reader gets `assumed`.
+   */
+  consult<T>(read: () => T, assumed: T): T {
+    try {
+      return read()
+    } catch (error) {
+      if (!(error instanceof DbError)) throw error
+      this.#failure ??= error
+      return assumed
+    }
+  }
+
   /** Loads a page, which is zeroed if it was never written. Throws io_error, and query_canceled after `close`. */
   fault(list: PageList, page: number): Frame {
     if (this.#isClosed) throw new DbError('query_canceled', 'the transaction has ended')

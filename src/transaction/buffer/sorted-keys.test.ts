@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { KeyTable } from './key-table.ts'
 import { textKey } from './key-text.ts'
-import { type KeyWalk, SortedKeys } from './sorted-keys.ts'
+import { fullRun, type KeyWalk, SortedKeys } from './sorted-keys.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
 
@@ -63,4 +63,27 @@ test('a large run is sorted with few comparisons, whatever its keys share', (t) 
     assert.ok(compare.mock.callCount() < 3 * texts.length, `${compare.mock.callCount()} comparisons`)
     assert.deepEqual(rest(keys.walk(undefined, undefined, false)), texts.sort())
   }
+})
+
+test('short walks between writes cost no more as large runs accumulate', (t) => {
+  const table = new KeyTable()
+  const keys = new SortedKeys(table)
+  const texts = Array.from({ length: 16 * fullRun }, (_, i) => String(1e7 + ((i * 7919) % 1_000_003)))
+  for (const [i, text] of texts.entries()) {
+    table.intern(textKey(text), 0, text.length)
+    if ((i + 1) % fullRun === 0) keys.seal()
+  }
+  const find = (text: string): string[] => rest(keys.walk(textKey(text), textKey(`${text}\0`), false))
+  const early = keys.walk(undefined, undefined, false)
+  const merged = t.mock.method(table, 'compareIds').mock
+  find(texts[0])
+  assert.ok(merged.callCount() < 2000, `${merged.callCount()} comparisons in one walk`)
+  merged.restore()
+  for (const text of texts.slice(0, 2500)) assert.deepEqual(find(text), [text])
+  const compared = t.mock.method(table, 'compare').mock
+  find(texts[5000])
+  assert.ok(compared.callCount() < 70, `${compared.callCount()} comparisons`)
+  compared.restore()
+  texts.sort()
+  for (const walk of [early, keys.walk(undefined, undefined, false)]) assert.deepEqual(rest(walk), texts)
 })

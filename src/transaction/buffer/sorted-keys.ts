@@ -2,8 +2,8 @@
  * The order of a KeyTable's keys, as sorted runs of ids that a walk merges.
  *
  * Each small run is more than twice as long as the next, so a transaction that alternates writes and scans merges a key a
- * logarithmic number of times (Bentley and Saxe, "Decomposable Searching Problems", 1980). Full runs are never merged,
- * which bounds the longest sort. Runs are immutable: a walk sees the keys that existed at its start.
+ * logarithmic number of times (Bentley and Saxe, "Decomposable Searching Problems", 1980). Large runs follow the same
+ * rule, but each walk does only a bounded part of their merge. Runs are immutable: a walk sees the keys that existed at its start.
  */
 
 import { heapReplaceTop, knobs } from '../../base/index.ts'
@@ -12,6 +12,10 @@ import type { KeyTable } from './key-table.ts'
 
 /** The owner calls `seal` after this many new keys. */
 export const fullRun = 16_384
+/** `seal` leaves runs of this length alone. They precede all shorter ones. */
+const largeRun = fullRun / 2
+/** The keys that a walk merges for each run of the merge. That costs about as much as its search of the run. */
+const mergedPerRun = 8
 
 interface Run {
   readonly ids: IntColumn
@@ -23,6 +27,8 @@ export class SortedKeys {
   readonly #runs: Run[] = []
   /** Ids below this are in a run or in the table's ascending prefix. */
   #sorted = 0
+  /** The merge in progress of `count` large runs, from position `first`. */
+  #merge: { first: number; count: number; walk: KeyWalk; ids: IntColumn; length: number } | undefined
 
   constructor(keys: KeyTable) {
     this.#keys = keys
@@ -37,13 +43,13 @@ export class SortedKeys {
     let length = keys.size - first
     if (length === 0) return
     let kept = runs.length
-    while (kept > 0 && runs[kept - 1].length < Math.min(fullRun / 2, 2 * length + 1)) length += runs[--kept].length
+    while (kept > 0 && runs[kept - 1].length < Math.min(largeRun, 2 * length + 1)) length += runs[--kept].length
     const run = new Int32Array(length)
     let at = 0
     for (const merged of runs.splice(kept)) for (let i = 0; i < merged.length; i++) run[at++] = merged.ids.get(i)
     for (let id = first; at < length; id++) run[at++] = id
     sortIds(keys, run)
-    const ids = IntColumn.sized(keys.pager, length, length >= fullRun / 2)
+    const ids = IntColumn.sized(keys.pager, length, length >= largeRun)
     for (let i = 0; i < length; i++) ids.set(i, run[i])
     runs.push({ ids, length })
   }
@@ -51,7 +57,31 @@ export class SortedKeys {
   /** Walks the keys in [start, end). An absent bound is open. */
   walk(start: Uint8Array | undefined, end: Uint8Array | undefined, reverse: boolean): KeyWalk {
     this.seal()
-    return new KeyWalk(this.#keys, this.#runs, start, end, reverse)
+    if (this.#runs.length > 1 && this.#runs[1].length >= largeRun) this.#mergeSome()
+    return new KeyWalk(this.#keys, [undefined, ...this.#runs], start, end, reverse)
+  }
+
+  #mergeSome(): void {
+    const runs = this.#runs
+    if (this.#merge === undefined) {
+      const end = runs.findLastIndex((run) => run.length >= largeRun) + 1
+      let first = end - 1
+      for (let length = runs[first].length; first > 0 && runs[first - 1].length <= 2 * length; )
+        length += runs[--first].length
+      if (end - first < 2) return
+      const walk = new KeyWalk(this.#keys, runs.slice(first, end), undefined, undefined, false)
+      this.#merge = { first, count: end - first, walk, ids: IntColumn.sized(this.#keys.pager, 0, true), length: 0 }
+    }
+    const merge = this.#merge
+    const { walk, ids } = merge
+    // An unreadable page abandons the merge.
+    this.#merge = undefined
+    for (let left = mergedPerRun * merge.count; left > 0 && walk.id >= 0; left--) {
+      ids.set(merge.length++, walk.id)
+      walk.advance()
+    }
+    if (walk.id >= 0) this.#merge = merge
+    else runs.splice(merge.first, merge.count, { ids, length: merge.length })
   }
 }
 
@@ -132,18 +162,21 @@ export class KeyWalk {
   /** A binary heap of the positions that have keys left. */
   #heap: Position[] = []
 
+  /** @param runs undefined stands for the table's ascending prefix */
   constructor(
     keys: KeyTable,
-    runs: readonly Run[],
+    runs: readonly (Run | undefined)[],
     start: Uint8Array | undefined,
     end: Uint8Array | undefined,
     reverse: boolean,
   ) {
     this.keys = keys
     this.direction = reverse ? -1 : 1
-    for (const run of [undefined, ...runs]) {
+    for (const run of runs) {
       const position = { run: run?.ids, low: 0, high: run?.length ?? keys.ascending, at: 0, id: 0 }
       if (start !== undefined) position.low = this.#lowerBound(position, start)
+      // Most runs have no key in a narrow span.
+      if (position.low === position.high || (end !== undefined && !this.#isBelow(position, position.low, end))) continue
       if (end !== undefined) position.high = this.#lowerBound(position, end)
       position.at = reverse ? position.high - 1 : position.low
       this.#positions.push(position)
@@ -175,10 +208,15 @@ export class KeyWalk {
     this.id = this.#heap[0]?.id ?? -1
   }
 
-  #lowerBound({ run, low, high }: Position, key: Uint8Array): number {
+  #isBelow({ run }: Position, at: number, key: Uint8Array): boolean {
+    return this.keys.compare(run === undefined ? at : run.get(at), key, 0, key.length) < 0
+  }
+
+  #lowerBound(position: Position, key: Uint8Array): number {
+    let { low, high } = position
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.keys.compare(run === undefined ? middle : run.get(middle), key, 0, key.length) < 0) low = middle + 1
+      if (this.#isBelow(position, middle, key)) low = middle + 1
       else high = middle
     }
     return low

@@ -6,7 +6,7 @@
  */
 import { knobs, probe, ROW, requireOrderingThread, type Step, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
-import { PageList } from '../../../transaction/index.ts'
+import { PageList, type Prefetcher } from '../../../transaction/index.ts'
 import type { Deferrable } from '../../catalog/descriptors.ts'
 import { isReadable } from '../../types/container/record.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -192,8 +192,8 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
   let item = 0
   /** The checks below this position have been considered for a batch. */
   let batchEnd = 0
-  const dryRun = (y: Execution, i: number): Checking => window[i](y)
-  const prefetcher = x.tx.prefetcher({ locking: true, dryRun })
+  const options = { locking: true, dryRun: (y: Execution, i: number): Checking => window[i](y) }
+  let prefetcher: Prefetcher<Execution> | undefined
   try {
     // Not `shift`, which moves all the rest of a long array.
     for (let i = 0, end = 0; i < queue.length; i++) {
@@ -201,13 +201,15 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
       const check = queue[i]
       if (check === undefined) continue
       if (x.spent) yield YIELD
+      // A lease may move at any check.
+      prefetcher ??= x.tx.prefetcher(options)
       if (check.batched !== undefined && i >= batchEnd) {
         batchEnd = i + 1
         while (batchEnd < end && queue[batchEnd]?.batched !== undefined) batchEnd++
         if (mayBatch(x, batchEnd - i)) {
           prefetcher?.finish()
           item = window.length
-          if (yield* new KeyBatch(x, queue.slice(i, batchEnd) as BatchedCheck[], prefetcher).run()) {
+          if (yield* new KeyBatch(x, queue.slice(i, batchEnd) as BatchedCheck[]).run()) {
             queue.fill(undefined, i, batchEnd)
             continue
           }

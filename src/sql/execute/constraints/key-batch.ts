@@ -12,7 +12,7 @@ import { END, knobs, probe, ROW, type Step, thread, WAIT, YIELD } from '../../..
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { ExternalSorter, maxKeyBytes, RunMerge } from '../../../storage/index.ts'
-import { forKeyShare, forUpdate, type Prefetcher, rowShare } from '../../../transaction/index.ts'
+import { forKeyShare, forUpdate, rowShare } from '../../../transaction/index.ts'
 import type { Constraint } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
 import { awaited } from '../awaited.ts'
@@ -72,16 +72,14 @@ function closerOf(sorters: ExternalSorter[]): () => void {
 export class KeyBatch {
   readonly #x: Execution
   readonly #checks: readonly BatchedCheck[]
-  readonly #prefetcher: Prefetcher<Execution> | undefined
   readonly #sorters: ExternalSorter[] = []
   readonly #key = new ByteWriter(64)
   /** By position: the key in the types of the other table. */
   readonly #wanted: (readonly Value[])[]
 
-  constructor(x: Execution, checks: readonly BatchedCheck[], prefetcher: Prefetcher<Execution> | undefined) {
+  constructor(x: Execution, checks: readonly BatchedCheck[]) {
     this.#x = x
     this.#checks = checks
-    this.#prefetcher = prefetcher
     this.#wanted = new Array(checks.length)
   }
 
@@ -283,7 +281,7 @@ export class KeyBatch {
       const keys: Uint8Array[] = []
       for (; keys.length < knobs.maxLockRunRows && merge.current() === ROW; merge.advance())
         keys.push(copyOf(merge.record.slab.bytes, merge.record.keyStart, merge.record.keyEnd))
-      const prefetcher = tx.isRemote('lock') ? this.#prefetcher : undefined
+      const prefetcher = tx.prefetcher<Execution>({ locking: true, dryRun: () => undefined })
       if (prefetcher !== undefined && (yield* prefetcher.lockRun(x, keys, mode, false)) < keys.length) return false
       for (const key of keys) {
         let locked: Step

@@ -1,6 +1,6 @@
 /** Savepoints: a mark in each part of a session's transactional state. */
 
-import { DbError } from '../../../base/index.ts'
+import { DbError, type Step, YIELD } from '../../../base/index.ts'
 import type { OwnedTransaction } from '../../../transaction/index.ts'
 import { markParticipants, rollBackParticipants } from '../../execute/participant.ts'
 import type { DdlContext, TransactionAccess, WorkerContext } from '../contexts.ts'
@@ -37,9 +37,20 @@ export function takeSavepoint(session: DdlContext, name: string): Savepoint {
   }
 }
 
+/** Undoes a savepoint's writes and locks in slices, so that `rollBackToSavepoint` has little left to do. */
+export function* undoInSlices(session: TransactionAccess, name: string): Generator<Step, void, void> {
+  const { block } = session
+  const at = positionOf(session, name)
+  block.stopUndoing()
+  // A cancellation fails the block at this savepoint, because the later ones are partly undone.
+  block.savepoints.length = at + 1
+  while (block.tx!.undoSlice(block.savepoints[at].store)) yield YIELD
+}
+
 export function rollBackToSavepoint(session: WorkerContext, name: string): void {
   const at = positionOf(session, name)
   const mark = session.block.savepoints[at]
+  session.block.stopUndoing()
   session.block.savepoints.length = at + 1
   session.block.tx!.rollbackTo(mark.store)
   session.block.tx!.readOnly = mark.readOnly

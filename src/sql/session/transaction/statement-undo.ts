@@ -35,6 +35,10 @@ export class Effects {
     this.#notifications = session.notifications.mark
   }
 
+  undoSlice(): boolean {
+    return this.#session.transaction().overlay.undoSlice(this.#overlay)
+  }
+
   takeBack(): void {
     const session = this.#session
     session.transaction().overlay.rollback(this.#overlay)

@@ -37,6 +37,8 @@ export class TransactionBlock {
   /** When the commit in flight began to wait, on the monotonic clock; -1 if none does. */
   #commitSince = -1
   #commitTimer: Timer | undefined
+  /** Identifies the task that undoes a failed block's work. */
+  #undoing: object | undefined
 
   constructor(session: CommandContext) {
     this.#session = session
@@ -202,8 +204,28 @@ export class TransactionBlock {
     if (tx === undefined || tx.ended) return
     const last = this.savepoints.at(-1)
     if (last === undefined) tx.rollback()
+    else if (tx.undoSlice(last.store)) void this.#undoInBackground(tx, last)
     else tx.rollbackTo(last.store)
     this.#session.advisory.releaseSince(last?.advisory ?? 0)
+  }
+
+  async #undoInBackground(tx: OwnedTransaction, { store }: Savepoint): Promise<void> {
+    const undoing = (this.#undoing = {})
+    try {
+      do {
+        await this.#session.database.io.scheduler.pace('rolling back to a savepoint', 'urgent')
+        if (this.#undoing !== undoing || tx.ended) return
+      } while (tx.undoSlice(store))
+      tx.rollbackTo(store)
+    } catch (error) {
+      // The client's ROLLBACK TO reads the same page again, and reports the error.
+      if (!(error instanceof DbError)) throw error
+    }
+  }
+
+  /** Leaves the rest of a failed block's rollback to the caller. */
+  stopUndoing(): void {
+    this.#undoing = undefined
   }
 
   /** Begins a failed block in place of one that was lost with its node. */

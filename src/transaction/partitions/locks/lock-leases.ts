@@ -5,6 +5,7 @@
  * after a transfer, split or merge, and learns their new lease.
  */
 import { DbError, knobs, Mutex } from '../../../base/index.ts'
+import { Backoff, sleep } from '../../../io/index.ts'
 import { IntColumn } from '../../buffer/columns.ts'
 import { conflict } from '../../transaction.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
@@ -66,17 +67,21 @@ export class LockLeases {
   }
 
   /**
-   * Runs a commit's validation. If that misses a lock, it retakes the locks and runs again.
+   * Runs a commit's validation. If that misses a lock, it retakes the locks and runs again, a limited number of times.
    * @param batch the ids of the validated locks, in ascending order, unless they are all
    */
   async whileHeld<T>(validate: () => Promise<T>, batch?: readonly number[]): Promise<T> {
-    for (;;) {
+    for (const backoff = new Backoff(1, 100); ; ) {
       const moves = this.#moves
       try {
         return await validate()
       } catch (error) {
-        if (isLostLock(error)) await (batch ? this.#retakeBatch(batch) : this.retake(() => true))
-        if (!isLostLock(error) || this.#moves === moves) throw error
+        if (!isLostLock(error) || backoff.attempts === knobs.maxLockRetakes) throw error
+        const delay = backoff.next()
+        // One lease move explains the first loss.
+        if (backoff.attempts > 1) await sleep(this.#transaction.store.io.tasks, delay)
+        await (batch ? this.#retakeBatch(batch) : this.retake(() => true))
+        if (this.#moves === moves) throw error
       }
     }
   }

@@ -86,7 +86,7 @@ before(async () => {
   count(StoredObject.prototype, 'get', (_, member) => (work.wholeArrays += Number(Array.isArray(member))))
   count(MergeCursor.prototype, 'next', (cursor: MergeCursor) => (work.entries += cursor.batch.count))
   count(RowWriter.prototype, 'writeEntryKey', () => work.indexEntries++)
-  count(TermWriter.prototype, 'entries', () => work.indexEntries++)
+  count(TermWriter.prototype, 'termsOf', () => work.indexEntries++)
 })
 after(async () => {
   for (const restore of restores.reverse()) restore()

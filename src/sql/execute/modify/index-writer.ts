@@ -1,5 +1,6 @@
 /** Maintenance of the indexes that are not ordered. row-writer.ts maintains the ordered ones, which enforce uniqueness. */
 
+import { sameBytes } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import type { Slab } from '../../../storage/index.ts'
 import { keyText } from '../../../transaction/index.ts'
@@ -63,15 +64,10 @@ export abstract class EntryWriter implements IndexWriter {
   }
 
   *update(x: Execution, table: RowWriter, before: RowVersion, { row, key }: RowVersion): Writing {
-    if (!isDry(x))
-      this.replace(x, this.entries(x, table, before.row, before.key), this.entries(x, table, row, key), key)
-  }
-
-  /** Writes the difference between a row's entries. */
-  protected replace(x: Execution, before: readonly Uint8Array[], after: readonly Uint8Array[], key: Uint8Array): void {
+    if (isDry(x)) return
     const text = (entry: Uint8Array): string => keyText(entry, 0, entry.length)
-    const stale = new Map(before.map((entry) => [text(entry), entry]))
-    for (const entry of after)
+    const stale = new Map(this.entries(x, table, before.row, before.key).map((entry) => [text(entry), entry]))
+    for (const entry of this.entries(x, table, row, key))
       if (!stale.delete(text(entry)) && !isDeleteOnly(this.index.access.info)) x.tx.put(entry, key, 4, key.length)
     for (const entry of stale.values()) x.tx.delete(entry)
   }
@@ -81,7 +77,7 @@ export abstract class EntryWriter implements IndexWriter {
   }
 }
 
-/** Returns the distinct terms that a non-NULL value of an index column is filed under. */
+/** Returns the distinct terms, strings or numbers, that a non-NULL value of an index column is filed under. */
 export type Terms = (value: Value, column: number) => readonly Value[]
 
 /** Takes the entries of an index build. */
@@ -112,11 +108,42 @@ export class TermWriter extends EntryWriter {
   }
 
   protected entriesOf(x: Execution, row: readonly Value[], key: Uint8Array): Uint8Array[] {
-    return this.termsOf(x, row).map((term) => {
-      const entry = this.prefixOf(term)
-      entry.range(key, 4, key.length)
-      return entry.copy()
-    })
+    return this.termsOf(x, row).map((term) => this.entryOf(term, key).copy())
+  }
+
+  /** Returns the key of a row's entry, in the writer of `prefixOf`. */
+  protected entryOf(term: Value, key: Uint8Array): ByteWriter {
+    const entry = this.prefixOf(term)
+    entry.range(key, 4, key.length)
+    return entry
+  }
+
+  /** Returns the terms that a row is filed under. */
+  terms(x: Execution, table: RowWriter, row: readonly Value[]): readonly Value[] {
+    return this.includes(x, table, row) ? this.termsOf(x, row) : []
+  }
+
+  override *update(x: Execution, table: RowWriter, before: RowVersion, after: RowVersion): Writing {
+    if (!isDry(x))
+      this.replace(x, this.terms(x, table, before.row), before.key, this.terms(x, table, after.row), after.key)
+  }
+
+  /** Writes the difference between a row's terms. Only the entries that change are encoded. */
+  protected replace(
+    x: Execution,
+    before: readonly Value[],
+    oldKey: Uint8Array,
+    after: readonly Value[],
+    key: Uint8Array,
+  ): void {
+    const stale = new Set(before)
+    const added = sameBytes(oldKey, key) ? after.filter((term) => !stale.delete(term)) : after
+    for (const term of stale) {
+      const { buffer, length } = this.entryOf(term, oldKey)
+      x.tx.delete(buffer, length)
+    }
+    if (isDeleteOnly(this.index.access.info)) return
+    for (const term of added) x.tx.put(this.entryOf(term, key).copy(), key, 4, key.length)
   }
 
   /** Defined if a build may store posting lists. It then sets `IndexInfo.postingLists`. */

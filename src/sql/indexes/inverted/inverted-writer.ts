@@ -7,6 +7,7 @@ import type { RowWriter, Writing } from '../../execute/modify/row-writer.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Value } from '../../types/type.ts'
 import { ChunkWriter, markKey } from './list-format.ts'
+import { entryToken } from './tokens.ts'
 
 export class InvertedWriter extends TermWriter {
   override listWriter(out: EntrySink): TermSink {
@@ -17,21 +18,33 @@ export class InvertedWriter extends TermWriter {
 /** For an index whose build has written posting lists. Writers of different rows still share no key. */
 export class ListedWriter extends InvertedWriter {
   override *update(x: Execution, table: RowWriter, before: RowVersion, after: RowVersion): Writing {
-    const stale = this.entries(x, table, before.row, before.key)
-    const fresh = this.entries(x, table, after.row, after.key)
-    if (stale.length === fresh.length && stale.every((entry, i) => sameBytes(entry, fresh[i]))) return
-    yield* this.#change(x, stale, before.key, fresh, after.key)
+    const stale = this.terms(x, table, before.row)
+    const fresh = this.terms(x, table, after.row)
+    const isSame = stale.length === fresh.length && stale.every((term, i) => term === fresh[i])
+    if (isSame && sameBytes(before.key, after.key)) return
+    const isListed = stale.length > 0 && !(yield* this.#isLoose(x, stale[0], before.key))
+    if (isDry(x)) return
+    if (isListed) this.#unlist(x, before.key)
+    this.replace(x, isListed ? [] : stale, before.key, fresh, after.key)
   }
 
-  deleteWaiting(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Writing {
-    return this.#change(x, this.entries(x, table, row, key), key, [], key)
+  /** A listed row's tokens are not computed. */
+  *deleteWaiting(x: Execution, table: RowWriter, row: readonly Value[], key: Uint8Array): Writing {
+    const { columns } = this.index.access.info
+    let isLoose = false
+    // Every value has the empty token.
+    for (let i = 0; i < columns.length && !isLoose; i++) isLoose = yield* this.#isLoose(x, entryToken('', i), key)
+    if (isDry(x) || !this.includes(x, table, row)) return
+    if (isLoose) this.replace(x, this.termsOf(x, row), key, [], key)
+    else if (columns.some((_, i) => this.columnValue(x, row, i) !== null)) this.#unlist(x, key)
+  }
+
+  *#isLoose(x: Execution, token: Value, key: Uint8Array): Writing<boolean> {
+    return (yield* latestEntry(x, this.entryOf(token, key).copy(), key)) === ROW
   }
 
   /** Only listed rows get a mark, so marks never outnumber the rows of the build. */
-  *#change(x: Execution, stale: Uint8Array[], oldKey: Uint8Array, fresh: Uint8Array[], key: Uint8Array): Writing {
-    const isListed = stale.length > 0 && (yield* latestEntry(x, stale[0], oldKey)) !== ROW
-    if (isDry(x)) return
-    if (isListed) x.tx.put(markKey(this.index.access.descriptor.storage, oldKey), oldKey, 4, oldKey.length)
-    this.replace(x, isListed ? [] : stale, fresh, key)
+  #unlist(x: Execution, key: Uint8Array): void {
+    x.tx.put(markKey(this.index.access.descriptor.storage, key), key, 4, key.length)
   }
 }

@@ -116,7 +116,7 @@ export function tokensOf(type: Type, opclass: number, element: Type | undefined)
 /** Distinct, with the empty one first, as they stand in the index. @param column of several in one index */
 export function entryTokens(tokens: Iterable<string>, column: number): string[] {
   const all = ['']
-  for (const token of tokens) all.push(token.length > longest ? token.slice(0, longest) : token)
+  for (const token of tokens) all.push(token.length > longest ? token.slice(0, longest).toWellFormed() : token)
   const distinct = all.length <= knobs.maxPairwiseTokens && !hasRepeats(all) ? all : [...new Set(all)]
   return column === 0 ? distinct : distinct.map((t) => entryToken(t, column))
 }

@@ -1,11 +1,13 @@
 import type { ByteWriter, Words } from './byte-writer.ts'
 
+const noBytes = Buffer.alloc(0)
+
 /**
- * A value's encoded bytes where they lie, for loads, rewrites, index builds and results that only pass them on. It stands for a
+ * A value's encoded bytes where they lie, for loads, rewrites, updates, index builds and results that only pass them on. It stands for a
  * variable-width value of any type in `RowLayout.write`, and for text and uuid also in `encode` and `encodeKey`.
  */
 export class ValueSlice {
-  bytes: Uint8Array = Buffer.alloc(0)
+  bytes: Uint8Array = noBytes
   start = 0
   end = 0
   /** The same memory as `bytes`, if the caller has a view of it. It is copied faster. */

@@ -5,7 +5,7 @@
  *
  * Cells go through their type's binary form. Files are removed when the statement ends and at start-up.
  */
-import { type ByteWriter, OutOfLine } from '../../encoding/index.ts'
+import { type ByteWriter, OutOfLine, ValueSlice } from '../../encoding/index.ts'
 import type { Slab } from '../../storage/index.ts'
 import type { Type, Value } from '../types/type.ts'
 import { isPlainText } from './vector/stored-text.ts'
@@ -69,7 +69,8 @@ export class RowSerializer {
       return out.u32(value instanceof OutOfLine ? carriedLength : 0xffffffff)
     const cell = out.length
     out.u32(0)
-    if (this.#isLocal) this.types[column].store(value, out)
+    if (value instanceof ValueSlice) value.copyTo(out)
+    else if (this.#isLocal) this.types[column].store(value, out)
     else this.types[column].encode(value, out)
     out.u32At(cell, out.length - cell - 4)
   }

@@ -1,4 +1,5 @@
 /** About how many bytes kept values take: what a statement's memory counts. */
+import { ValueSlice } from '../../encoding/index.ts'
 import { SqlArray } from './container/array.ts'
 import { SqlRecord } from './container/record.ts'
 import { StoredHstore } from './extensions/hstore.ts'
@@ -29,7 +30,7 @@ function objectBytes(v: object): number {
   if (ArrayBuffer.isView(v)) return v.byteLength
   if (v instanceof SqlArray) return rowBytes(v.items)
   if (Array.isArray(v)) return rowBytes(v)
-  if (v instanceof StoredObject || v instanceof StoredHstore) return 64 + v.end - v.start
+  if (v instanceof StoredObject || v instanceof StoredHstore || v instanceof ValueSlice) return 64 + v.end - v.start
   if (v instanceof TsVector) return 64 + (v.stored ? v.stored.end - v.stored.start : 48 * v.length)
   if (v instanceof JsonObject) return rowBytes(v.keys) + rowBytes(v.values)
   if (v instanceof SqlRecord) return rowBytes(v.values)

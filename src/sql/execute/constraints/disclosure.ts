@@ -1,6 +1,6 @@
 /** Decides which values the detail of a constraint violation may show to the current role. */
 
-import { OutOfLine } from '../../../encoding/index.ts'
+import { OutOfLine, ValueSlice } from '../../../encoding/index.ts'
 import type { RelationDescriptor } from '../../catalog/descriptors.ts'
 import { ancestorsOf } from '../../catalog/partitions.ts'
 import { isSecured } from '../../catalog/privileges.ts'
@@ -36,8 +36,11 @@ export function failingRow(x: Execution, access: TableAccess, values: readonly V
   const all = access.descriptor.columns.filter((c) => !c.dropped)
   const shown = all.filter((c) => mayReadColumns(x, access.descriptor, [c.number]))
   if (hidesRows(x, access.descriptor) || (shown.length === 0 && all.length > 0)) return undefined
-  const textOf = (value: Value, i: number): string =>
-    value === null ? 'null' : value instanceof OutOfLine ? '...' : access.types[i].format(value, x.types)
+  const textOf = (value: Value, i: number): string => {
+    if (value === null || value instanceof OutOfLine) return value === null ? 'null' : '...'
+    const type = access.types[i]
+    return type.format(value instanceof ValueSlice ? type.decode(value.bytes, value.start, value.end) : value, x.types)
+  }
   const cells = shown
     .map(({ number, virtual }) => (virtual ? 'virtual' : textOf(values[number - 1] ?? null, number - 1)))
     .map((text) => (text.length > 64 ? `${text.slice(0, 64)}...` : text))

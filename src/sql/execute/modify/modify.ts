@@ -14,6 +14,7 @@ import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/trig
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { Lookahead, type LookaheadOptions } from '../lookahead.ts'
 import type { Computation } from '../operators/basic.ts'
+import type { RowDecoder } from '../scan/decoder.ts'
 import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
 import { resultIfSettled, settled } from '../settled.ts'
@@ -24,7 +25,7 @@ import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
 import { copyRow, type RowVersions } from './row-versions.ts'
-import type { RowWriter, Writing } from './row-writer.ts'
+import type { ConflictingRow, RowWriter, Writing } from './row-writer.ts'
 import { type RacingUpdate, SeedingWriter } from './seeding-writer.ts'
 import { requireSameTable } from './table-in-use.ts'
 import { locksOtherKeys } from './write-inputs.ts'
@@ -333,6 +334,8 @@ export interface InsertOptions extends WriteOptions {
   /** How each column by attribute number − 1 gets its value; undefined for generated and dropped ones. */
   readonly values: readonly (Eval | undefined)[]
   readonly conflict: ConflictAction | undefined
+  /** Reads the row that DO UPDATE changes, with slices for the columns that it only copies. */
+  readonly conflictDecoder?: RowDecoder | undefined
   /** What policies ask of a row that a plain INSERT replaces, and of its successor. */
   readonly replacing?: Pick<ConflictAction, 'found' | 'policies'> | undefined
   /** Many rows are expected: as long as they come behind all others of the table, they need neither locks nor look-ups. */
@@ -378,7 +381,7 @@ export class Insert extends Write<InsertOptions> {
     } else {
       const there = yield* writer.findConflict(x, values, key, conflict.indexes, conflict.update)
       if (there !== undefined) {
-        if (conflict.update) return yield* this.#resolve(x, values, there.key)
+        if (conflict.update) return yield* this.#resolve(x, values, there)
         // To leave a row out because of one that the snapshot does not show would not be serializable.
         if (writer.locks && x.tx.isolation !== 'read committed' && (yield* newest(x, there.key)) > x.tx.snapshot)
           throw concurrent('update')
@@ -427,11 +430,11 @@ export class Insert extends Write<InsertOptions> {
     }
   }
 
-  *#resolve(x: Execution, proposed: readonly Value[], key: Uint8Array): Writing<boolean> {
+  *#resolve(x: Execution, proposed: readonly Value[], { key, isRead }: ConflictingRow): Writing<boolean> {
     const { writer, returning, triggers, checks, keeper } = this.options
     const conflict = this.options.conflict!
     const { access } = writer.options
-    if (writer.locks && (yield* latest(x, key)) !== ROW) return false
+    if (writer.locks && !isRead && (yield* latest(x, key)) !== ROW) return false
     if (writer.locks && x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot)
       throw concurrent('update')
     if (writer.locks ? x.tx.overlay.writtenBy(key) === x.tx.statement : writer.wrote(x, key, 'updated')) {
@@ -440,7 +443,7 @@ export class Insert extends Write<InsertOptions> {
       })
     }
     if (this.options.xmin !== undefined) x.r[this.options.xmin] = foundXmin(x, access, key)
-    const before = yield* writer.conflictingValues(x, key)
+    const before = yield* writer.conflictingValues(x, key, this.options.conflictDecoder)
     if (before === undefined) return false
     this.showAt(x, before, key)
     this.noteVersion(x, 'old')

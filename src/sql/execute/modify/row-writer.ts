@@ -36,7 +36,8 @@ import type { TableTriggers } from '../constraints/triggers.ts'
 import { type Execution, patiently } from '../execution.ts'
 import { suffixStart, writeIncluded } from '../included-columns.ts'
 import type { RowEval } from '../journal.ts'
-import { mayHaveLargeValues, readFoundRow } from '../large-values.ts'
+import { foundHasLargeValues, mayHaveLargeValues, readFoundRow } from '../large-values.ts'
+import type { RowDecoder } from '../scan/decoder.ts'
 import { settled } from '../settled.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
@@ -107,11 +108,13 @@ export interface ConflictingRow {
   readonly index: IndexAccess | undefined
   /** Of an exclusion constraint: the values that the row has in its index. */
   readonly excluding?: readonly Value[]
+  /** The row is the transaction's last read. */
+  readonly isRead?: boolean
 }
 
-/** Claims a unique key that nobody has, as most new ones: true when done. Else it has to be looked at with patience. */
-function claimNow({ tx }: Execution, key: Uint8Array): boolean {
-  return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, 'new') === ROW && tx.getLatest(key) === END
+/** Locks and reads a unique key that no transaction has locked: END if it is free, ROW if it is taken, or WAIT to use `#claim`. */
+function claimNow({ tx }: Execution, key: Uint8Array): Step {
+  return !tx.hasLocked(key) && tx.lockRow(key, forNoKeyUpdate, 'new') === ROW ? tx.getLatest(key) : WAIT
 }
 
 /** Whether the transaction has not written the row, and hence none of its index entries. */
@@ -165,9 +168,16 @@ export class RowWriter {
     return true
   }
 
-  /** Returns the row that `findConflict` has found. With locks, it must be the transaction's last read. */
-  conflictingValues(x: Execution, key: Uint8Array): Writing<Value[] | undefined> {
-    return readFoundRow(x.tx, x, this.options.access, key)
+  /**
+   * Returns the row that `findConflict` has found. With locks, it must be the transaction's last read.
+   * @param decoder decodes by position
+   */
+  conflictingValues(x: Execution, key: Uint8Array, decoder?: RowDecoder): Writing<Value[] | undefined> {
+    const { found } = x.tx
+    if (decoder === undefined || foundHasLargeValues(found)) return readFoundRow(x.tx, x, this.options.access, key)
+    const values: Value[] = new Array(this.options.registers.length).fill(null)
+    decoder.read(values, found.slab, found.valueStart)
+    return settled(values)
   }
 
   /**
@@ -191,15 +201,18 @@ export class RowWriter {
     if (tableoid !== undefined) x.r[tableoid] = access.descriptor.oid
   }
 
-  /** `complete` as a step of writing. */
+  /** `complete` as a step of writing. Only expressions can suspend it. */
   completing(x: Execution, values: Value[], before?: readonly Value[], assigned?: readonly number[]): Writing {
+    const { generated, checks, belongs } = this.options
+    if (generated.length + checks.length === 0 && belongs === undefined)
+      return settled(this.complete(x, values, before, assigned))
     return patiently(x, () => this.complete(x, values, before, assigned))
   }
 
   /** Lets users' functions compute what indexes have of a row, beforehand: the writing of its entries cannot be suspended. */
-  #indexing(x: Execution, values: readonly Value[]): Writing {
+  #indexing(x: Execution, values: readonly Value[], indexes = this.#suspending): Writing {
     return patiently(x, () => {
-      for (const index of this.#suspending) this.evaluate(x, index, values)
+      for (const index of indexes) this.evaluate(x, index, values)
     })
   }
 
@@ -298,7 +311,12 @@ export class RowWriter {
     const locks = x.tx.lockCount
     again: for (;;) {
       const primary = access.primary !== undefined && (only === undefined || only.has(access.primary.descriptor.oid))
-      if (primary && !claimNow(x, key)) {
+      const step = primary ? claimNow(x, key) : END
+      if (step === ROW) {
+        if (!toChange) x.tx.unlockSince(locks)
+        return { key, index: access.primary, isRead: true }
+      }
+      if (step !== END) {
         const claim = yield* this.#claim(x, key, toChange, locks)
         if (claim === 'again') continue
         if (claim === 'taken') return { key, index: access.primary }
@@ -308,7 +326,7 @@ export class RowWriter {
         // Its entries may be those of an earlier snapshot.
         if (isDeleteOnly(index.access.info)) continue
         const entry = this.indexEntry(x, index, values, key)
-        if (entry === undefined || !entry.unique || claimNow(x, entry.key)) continue
+        if (entry === undefined || !entry.unique || claimNow(x, entry.key) === END) continue
         const there = yield* this.#claimEntry(x, entry.key, toChange, locks)
         if (there === 'free') continue
         if (there === 'again') continue again
@@ -564,7 +582,8 @@ export class RowWriter {
     // An index that is being built may lack the row's entry.
     const isAffected = ({ inputs, access }: CompiledIndex): boolean =>
       keyChanged || access.info.build !== undefined || !unchanged(inputs, oldValues, values)
-    if (this.#suspending.some(isAffected)) for (const row of [oldValues, values]) yield* this.#indexing(x, row)
+    if (this.#suspending.some(isAffected))
+      for (const row of [oldValues, values]) yield* this.#indexing(x, row, this.#suspending.filter(isAffected))
     const key = keyChanged ? this.keyOf(x, values) : oldKey
     if (keyChanged) {
       // Who refers to the row, or is about to, does so by its key.

@@ -8,10 +8,19 @@ import type { RowLayout } from '../../../encoding/index.ts'
 import { readFixed, readInt64, ValueSlice } from '../../../encoding/index.ts'
 import type { Cell, Slab } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
+import { copyToShared, shared } from '../../types/shared-buffer.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 
 type Decode = (r: Value[], bytes: Uint8Array, view: DataView, start: number) => void
+
+type Slicer = Pick<ValueSlice, 'set'>
+
+/** Returns a slice that stays valid while its row waits for a lock, or in a window of rows. */
+function keptSlice(bytes: Uint8Array, start: number, end: number): ValueSlice {
+  const at = copyToShared(bytes, start, end)
+  return new ValueSlice().set(shared, at, at + end - start)
+}
 
 export class RowDecoder {
   readonly access: TableAccess
@@ -20,20 +29,23 @@ export class RowDecoder {
   readonly #current: Decode
   readonly #currentId: number
 
-  /** By index in `columns`. Each is overwritten by the next row. */
-  readonly #slices: readonly (ValueSlice | undefined)[]
+  /** By index in `columns`. */
+  readonly #slices: readonly (Slicer | undefined)[]
 
   /**
    * @param columns attribute numbers; `registers[i]` receives column i.
    * @param copied variable-width columns whose values may come as a `ValueSlice`
+   * @param keeps each slice has a copy of its bytes. Otherwise the next row overwrites it
    */
   constructor(
     access: TableAccess,
     columns: readonly number[],
     registers: readonly number[],
     copied?: ReadonlySet<number>,
+    keeps = false,
   ) {
-    this.#slices = copied === undefined ? [] : columns.map((n) => (copied.has(n) ? new ValueSlice() : undefined))
+    const slicer = (): Slicer => (keeps ? { set: keptSlice } : new ValueSlice())
+    this.#slices = copied === undefined ? [] : columns.map((n) => (copied.has(n) ? slicer() : undefined))
     this.access = access
     this.columns = columns
     this.registers = registers
@@ -46,13 +58,18 @@ export class RowDecoder {
     this.#currentId = access.current.id
   }
 
-  /** @param byColumn registers by attribute number; those of pseudo columns, and of columns that other tables have, are not set. */
-  static into(access: TableAccess, byColumn: ReadonlyMap<number, number>): RowDecoder {
+  /**
+   * @param byColumn registers by attribute number; those of pseudo columns, and of columns that other tables have, are not set
+   * @param copied as in the constructor. The slices are kept
+   */
+  static into(access: TableAccess, byColumn: ReadonlyMap<number, number>, copied?: ReadonlySet<number>): RowDecoder {
     const own = [...byColumn].filter(([c]) => c > 0 && c <= access.positions.length)
     return new RowDecoder(
       access,
       own.map(([c]) => c),
       own.map(([, r]) => r),
+      copied,
+      true,
     )
   }
 
@@ -113,7 +130,7 @@ function makeDecode(
   layout: RowLayout,
   positions: readonly number[],
   registers: readonly number[],
-  slices: readonly (ValueSlice | undefined)[],
+  slices: readonly (Slicer | undefined)[],
 ): Decode {
   const lines: string[] = []
   const codecs: unknown[] = []
@@ -121,7 +138,8 @@ function makeDecode(
     const p = positions[i]
     const offset = layout.offsets[p]
     const target = `r[${registers[i]}]`
-    const isNull = `(b[s + ${2 + (p >> 3)}] & ${1 << (p & 7)}) !== 0`
+    // A dropped column has no position.
+    const isNull = p < 0 || `(b[s + ${2 + (p >> 3)}] & ${1 << (p & 7)}) !== 0`
     lines.push(`${target} = ${isNull} ? null : ${reader(layout, p, offset, codecs, slices[i])};`)
   }
   const source = lines.join('\n')
@@ -133,13 +151,7 @@ function makeDecode(
   return make!(codecs, readInt64)
 }
 
-function reader(
-  layout: RowLayout,
-  p: number,
-  offset: number,
-  codecs: unknown[],
-  slice: ValueSlice | undefined,
-): string {
+function reader(layout: RowLayout, p: number, offset: number, codecs: unknown[], slice: Slicer | undefined): string {
   switch (layout.kinds[p]) {
     case 'i32':
       return `v.getInt32(s + ${offset})`

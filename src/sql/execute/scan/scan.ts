@@ -58,6 +58,8 @@ export abstract class TableScan extends Operator {
   readonly keyRegister: () => number
   /** For EXPLAIN: the columns that are read later (late-fetch.ts). The scan then needs a row's key only for that. */
   lateColumns: string | undefined
+  /** Set by an UPDATE that reads the scan directly: the columns that it takes as `ValueSlice`s. */
+  copiedColumns: ReadonlySet<number> | undefined
   #xmin = -1
   #xmax = -1
   #tableoid = -1
@@ -107,6 +109,7 @@ export abstract class TableScan extends Operator {
     this.decoder = RowDecoder.into(
       access,
       unread ? new Map([...registers].filter(([n]) => !unread.includes(n))) : registers,
+      this.copiedColumns,
     )
     this.#xmin = this.options.registers.get(xminColumn) ?? -1
     this.#xmax = registers.get(xmaxColumn) ?? -1
@@ -125,7 +128,11 @@ export abstract class TableScan extends Operator {
   /** Returns a decoder of only those columns whose registers are needed. */
   decoderOf(needed: ReadonlySet<number>): RowDecoder {
     const { access, registers } = this.options
-    return RowDecoder.into(access, new Map([...registers].filter(([, register]) => needed.has(register))))
+    return RowDecoder.into(
+      access,
+      new Map([...registers].filter(([, register]) => needed.has(register))),
+      this.copiedColumns,
+    )
   }
 
   #largeValueReader(x: Execution): LargeValueReader {

@@ -22,6 +22,7 @@ import { partitionTest } from '../../execute/modify/partition-router.ts'
 import type { RowCopy, RowVersions } from '../../execute/modify/row-versions.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
+import { BatchedScan } from '../../execute/scan/batched-scan.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import { type VersionRegisters, xmaxColumn, xminColumn } from '../../execute/version-columns.ts'
@@ -39,7 +40,7 @@ import { type Planned, planFrom, planSets } from '../plan-query.ts'
 import { policyColumns, replacingRules, rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
 import { requireModifiable, tablePlanners } from '../table-planner.ts'
-import { addColumns, carriedColumns } from './carried-columns.ts'
+import { addColumns, carriedColumns, slicedColumns } from './carried-columns.ts'
 import { compileExclusion } from './exclusion-plan.ts'
 import { conflictIn, type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import { planInsteadOf } from './plan-instead-of.ts'
@@ -301,6 +302,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       uses,
       values: given,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
+      conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,
       bulk: isBulk && writer.appendable && table === access,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
@@ -317,6 +319,14 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
           conflict,
         })
   return { operator, outputs, rows: from.rows }
+}
+
+function conflictDecoder({ builder }: PlanScope, modify: Modify, writer: RowWriter): RowDecoder | undefined {
+  const { access } = writer.options
+  const carried = () => carriedColumns(builder.context.names.catalog, modify, access, modify.conflict!.columns)
+  const sliced = slicedColumns(writer, carried)
+  const columns = access.descriptor.columns.filter((c) => !c.dropped)
+  return sliced && RowDecoder.into(access, new Map(columns.map(({ number }) => [number, number - 1])), sliced)
 }
 
 function planConflict(scope: PlanScope, modify: Modify, table: RelationDescriptor): ConflictAction {
@@ -343,8 +353,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     .map((c) => scope.register(modify.target, c.number))
   const { catalog } = scope.builder.context.names
   const hasMembers = access.descriptor.partitioning !== undefined || access.descriptor.heirs !== undefined
+  const carried = () => carriedColumns(catalog, query, access, query.command === 'update' ? modify.columns : undefined)
   if (!hasMembers && !isPublished(catalog, access.descriptor))
-    scope.carried = { entry: modify.target, columns: () => carriedColumns(catalog, query, access) }
+    scope.carried = { entry: modify.target, columns: carried }
   const from = planFrom(scope)
   const uses = new Set([key, ...registers])
   let suspends = false
@@ -409,6 +420,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   }
   const change = own()
   if (scope.carried !== undefined) scope.carried.isUnread = command === 'delete' && change.writer.deletesByKey
+  // Joins and sorts keep their rows as vectors, which hold no slices.
+  if (scope.carried !== undefined && command === 'update' && from.operator instanceof BatchedScan)
+    from.operator.copiedColumns = slicedColumns(change.writer, carried)
   const operator = command === 'update' ? new Update(from.operator, change) : new Delete(from.operator, change)
   return { operator, outputs, rows: from.rows }
 }

@@ -4,11 +4,11 @@
  * Rows of the current layout go through code made for exactly these columns; older ones take the general way.
  */
 import { TextCache } from '../../../base/index.ts'
-import type { RowLayout } from '../../../encoding/index.ts'
-import { readFixed, readInt64, ValueSlice } from '../../../encoding/index.ts'
+import type { RowLayout, Words } from '../../../encoding/index.ts'
+import { copyBytes, copyWords, readFixed, readInt64, ValueSlice } from '../../../encoding/index.ts'
 import type { Cell, Slab } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
-import { copyToShared, shared } from '../../types/shared-buffer.ts'
+import { allocateShared, shared } from '../../types/shared-buffer.ts'
 import type { Type, Value } from '../../types/type.ts'
 import type { TableAccess } from '../tables.ts'
 
@@ -16,10 +16,15 @@ type Decode = (r: Value[], bytes: Uint8Array, view: DataView, start: number) => 
 
 type Slicer = Pick<ValueSlice, 'set'>
 
+let sharedWords: Words | undefined
+
 /** Returns a slice that stays valid while its row waits for a lock, or in a window of rows. */
-function keptSlice(bytes: Uint8Array, start: number, end: number): ValueSlice {
-  const at = copyToShared(bytes, start, end)
-  return new ValueSlice().set(shared, at, at + end - start)
+function keptSlice(bytes: Uint8Array, start: number, end: number, words?: Words): ValueSlice {
+  const at = allocateShared(end - start)
+  if (sharedWords?.bytes !== shared) sharedWords = { bytes: shared, view: new DataView(shared.buffer) }
+  if (words === undefined) copyBytes(bytes, start, end, shared, at)
+  else copyWords(words, start, end, sharedWords, at)
+  return new ValueSlice().set(shared, at, at + end - start, sharedWords)
 }
 
 export class RowDecoder {

@@ -34,6 +34,6 @@ export const invertedMethod: IndexMethod = {
       return tokensOf(type, column.opclass, type.element === 0 ? undefined : typeOf(scope, type.element))
     })
     const Writer = index.access.info.postingLists ? ListedWriter : InvertedWriter
-    return new Writer(index, (value, column) => entryTokens(tokens[column](value), column))
+    return new Writer(index, (value, column) => entryTokens(tokens[column], value, column))
   },
 }

@@ -44,7 +44,13 @@ export function hasTrigrams({ opclass }: IndexColumn): boolean {
   return trigramOps.has(opclass)
 }
 
-export type Tokens = (value: Value) => Iterable<string>
+export interface Tokens {
+  (value: Value): Iterable<string>
+  /** Set if a value's tokens are distinct, and none is empty or long enough to be cut. */
+  isDistinct?: boolean
+}
+
+const distinct = (tokens: Tokens): Tokens => Object.assign(tokens, { isDistinct: true })
 
 /** Longer ones are cut. */
 const longest = 64
@@ -99,7 +105,7 @@ export function trigramToken(trigram: number): string {
 
 /** @param opclass its object id: jsonb_path_ops, that of trigrams or the type's own */
 export function tokensOf(type: Type, opclass: number, element: Type | undefined): Tokens {
-  if (trigramOps.has(opclass)) return (value) => Array.from(trigramsOf(value), trigramToken)
+  if (trigramOps.has(opclass)) return distinct((value) => trigramsOf(value).map(trigramToken))
   if (type.name === 'tsvector') return (value) => value.words
   if (type.oid === hstoreOid) return hstoreTokens
   if (isScalarInGin(type)) return (value) => [`=${type.key(value)}`]
@@ -114,11 +120,12 @@ export function tokensOf(type: Type, opclass: number, element: Type | undefined)
 }
 
 /** Distinct, with the empty one first, as they stand in the index. @param column of several in one index */
-export function entryTokens(tokens: Iterable<string>, column: number): string[] {
+export function entryTokens(tokens: Tokens, value: Value, column: number): string[] {
   const all = ['']
-  for (const token of tokens) all.push(token.length > longest ? token.slice(0, longest).toWellFormed() : token)
-  const distinct = all.length <= knobs.maxPairwiseTokens && !hasRepeats(all) ? all : [...new Set(all)]
-  return column === 0 ? distinct : distinct.map((t) => entryToken(t, column))
+  for (const token of tokens(value)) all.push(token.length > longest ? token.slice(0, longest).toWellFormed() : token)
+  const isDistinct = tokens.isDistinct || (all.length <= knobs.maxPairwiseTokens && !hasRepeats(all))
+  const kept = isDistinct ? all : [...new Set(all)]
+  return column === 0 ? kept : kept.map((t) => entryToken(t, column))
 }
 
 function hasRepeats(tokens: readonly string[]): boolean {

@@ -1,6 +1,6 @@
 /**
  * Index-only scans: turns an index entry into a row tuple that has the columns in use, so the row itself is not fetched.
- * The tuple's other columns are NULL.
+ * The tuple's other columns are NULL, and their bytes are arbitrary.
  *
  *   key     storage id │ marker, column │ marker, column │ …        value   marker, column │ …
  *                        the index's columns                                the row's key
@@ -11,7 +11,7 @@
  * columns of variable length.
  */
 
-import { ByteWriter, type RowLayout, type Words, writeFixed } from '../../../encoding/index.ts'
+import { type ByteWriter, columnWidths, type RowLayout, type Words, writeFixed } from '../../../encoding/index.ts'
 import {
   boolOid,
   dateOid,
@@ -66,8 +66,6 @@ export class EntryReader {
   readonly #included: readonly Part[]
   /** The variable-width columns in use, in the layout's order. */
   readonly #variable: readonly Part[]
-  /** A tuple of NULLs. */
-  #nulls: ByteWriter | undefined
 
   private constructor(layout: RowLayout, key: readonly Part[], value: readonly Part[], included: readonly Part[]) {
     this.#layout = layout
@@ -114,8 +112,12 @@ export class EntryReader {
   writeTuple(keys: Uint8Array, key: number, values: Words, value: number, out: ByteWriter): void {
     const layout = this.#layout
     const tuple = out.length
-    if (this.#nulls === undefined) layout.write([], (this.#nulls = new ByteWriter(layout.variableStart + 8)))
-    out.words(this.#nulls.slab, 0, layout.variableStart)
+    out.reserve(layout.variableStart)
+    const { buffer } = out
+    buffer[tuple] = layout.id >>> 8
+    buffer[tuple + 1] = layout.id
+    for (let at = tuple + 2; at < tuple + layout.bitmapEnd; at++) buffer[at] = 0xff
+    out.length += layout.variableStart
     this.#readKey(this.#key, keys, key + 4, out.buffer, tuple)
     this.#readKey(this.#value, values.bytes, suffixStart(values.bytes, value), out.buffer, tuple)
     this.#readIncluded(values, value + firstCell, out.buffer, tuple)
@@ -136,7 +138,10 @@ export class EntryReader {
       const part = parts[i]
       const { type, form, position, mask } = part
       part.start = part.end = 0
-      if (bytes[at++] !== present) continue
+      if (bytes[at++] !== present) {
+        this.#clear(position, to, tuple)
+        continue
+      }
       const from = at
       at = type.skipKey(bytes, from)
       if (position < 0) continue
@@ -152,7 +157,14 @@ export class EntryReader {
     }
   }
 
-  /** The same for the INCLUDE columns. */
+  /** Vectors read the number of a NULL too. */
+  #clear(position: number, to: Buffer, tuple: number): void {
+    if (position < 0) return
+    const field = tuple + this.#layout.offsets[position]
+    to.fill(0, field, field + columnWidths[this.#layout.kinds[position]])
+  }
+
+  /** The same as `#readKey` for the INCLUDE columns. */
   #readIncluded({ bytes, view }: Words, start: number, to: Buffer, tuple: number): void {
     const { kinds, offsets } = this.#layout
     const parts = this.#included
@@ -162,6 +174,7 @@ export class EntryReader {
       const length = view.getUint16(at)
       part.start = at + 2
       part.end = at = part.start + (length === nullLength ? 0 : length)
+      if (length === nullLength) this.#clear(position, to, tuple)
       if (position < 0 || length === nullLength) continue
       setNotNull(to, tuple, position)
       if (kinds[position] !== 'bytes')

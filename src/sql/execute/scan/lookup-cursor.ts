@@ -5,7 +5,6 @@
 import { END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { ColumnsRead, EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { Execution } from '../execution.ts'
-import { suffixStart } from '../included-columns.ts'
 import type { EntryReader } from './entry-reader.ts'
 import type { IndexScanOptions } from './index-scan.ts'
 import type { KeySpan } from './key-ranges.ts'
@@ -126,7 +125,7 @@ export class LookupCursor extends SpanCursor {
   /** Drops up to this many index entries without fetching their rows, and returns their count. */
   skip(rows: number): number {
     const fetch = this.#fetch!
-    if (this.#phase !== 'fetch') return 0
+    if (this.#phase !== 'fetch' && (fetch.count > 0 || this.#fetched === 0)) return 0
     let skipped = Math.min(rows, fetch.count - fetch.at)
     fetch.at += skipped
     const most = this.isRemote ? 0 : Math.min(rows, skipped + 4 * knobs.maxIndexScanEntries)
@@ -162,6 +161,11 @@ export class LookupCursor extends SpanCursor {
     for (;;) {
       if (this.#phase === 'collect') {
         const step = this.#collectKeys(limit, this.#isSkipping && !this.isRemote ? 1 : this.#sortedKeys || limit)
+        if (fetch.batch.count > 0) {
+          this.#isSkipping = false
+          this.#fetched += fetch.batch.count
+          return ROW
+        }
         if (step !== ROW && (step !== END || fetch.count === 0)) return step
         this.#phase = this.#sortedKeys > 0 && !this.#isSkipping ? 'sort' : 'fetch'
       }
@@ -188,11 +192,11 @@ export class LookupCursor extends SpanCursor {
     }
   }
 
-  /** Returns ROW once the list has `size` keys. */
+  /** Returns ROW once the list and the batch have `size` rows. */
   #collectKeys(limit: number, size: number): Step {
     const fetch = this.#fetch!
-    while (fetch.count < size) {
-      const step = this.scan.options.unique ? this.#addKey() : this.#addEntries(limit, size - fetch.count)
+    for (let room: number; (room = size - fetch.count - fetch.batch.count) > 0 && !fetch.isFull; ) {
+      const step = this.scan.options.unique ? this.#addKey() : this.#addEntries(limit, room)
       if (step !== ROW) return step
     }
     return ROW
@@ -205,9 +209,16 @@ export class LookupCursor extends SpanCursor {
     const [fetch, reader] = [this.#fetch!, this.scan.entryReader]
     for (let i = 0; i < count; i++) {
       const entries = slabs[slab[i]]
-      const { bytes } = entries
-      fetch.add(bytes, suffixStart(bytes, valueStart[i]), valueEnd[i], this.at - 1)
-      if (reader !== null) fetch.cover(reader, bytes, keyStart[i], entries, valueStart[i], timestamps[i])
+      fetch.addEntry(
+        reader,
+        entries.bytes,
+        keyStart[i],
+        entries,
+        valueStart[i],
+        valueEnd[i],
+        timestamps[i],
+        this.at - 1,
+      )
     }
     return ROW
   }
@@ -226,9 +237,7 @@ export class LookupCursor extends SpanCursor {
         return WAIT
       }
       const { slab, valueStart, valueEnd, timestamp } = x.tx.found
-      const reader = this.scan.entryReader
-      if (step === ROW) this.#fetch!.add(slab.bytes, suffixStart(slab.bytes, valueStart), valueEnd, at)
-      if (step === ROW && reader !== null) this.#fetch!.cover(reader, key, 0, slab, valueStart, timestamp)
+      if (step === ROW) this.#fetch!.addEntry(this.scan.entryReader, key, 0, slab, valueStart, valueEnd, timestamp, at)
     }
     this.at++
     return ROW

@@ -12,6 +12,7 @@ import { ByteWriter } from '../../../encoding/index.ts'
 import { batchCapacity, type EntryBatch, recordHeader, type Slab, sortedOffsets } from '../../../storage/index.ts'
 import { MergedBatch } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
+import { suffixStart } from '../included-columns.ts'
 import { workOf } from '../work.ts'
 import { DenseFetch } from './dense-fetch.ts'
 import type { EntryReader } from './entry-reader.ts'
@@ -40,7 +41,7 @@ export class RowFetch {
   #reusedKey: Uint8Array | undefined = undefined
   /** Null if the list is not dense, and undefined until its first row is fetched. */
   #dense: DenseFetch | null | undefined = undefined
-  /** The covered rows and those of a sorted fetch. Each tuple follows its key. */
+  /** The rows of a sorted fetch. Each tuple follows its key. */
   readonly #copies = new ByteWriter(1024)
   /** By key number: the bounds of its copy, which begin with `absent` or `unfetched` if it has none, and its timestamp. */
   readonly #copyStarts: number[] = []
@@ -99,16 +100,28 @@ export class RowFetch {
     keys.length = at
   }
 
-  /** Takes the row of the last key from its index entry, if that covers it. */
-  cover(reader: EntryReader, keys: Uint8Array, key: number, values: Slab, value: number, timestamp: number): void {
-    if (!reader.covers(values.bytes, value)) return
-    const i = this.count - 1
-    const copies = this.#copies
-    this.#copyStarts[i] = copies.length
-    copies.words(this.#keys.slab, this.#keyStarts[i], this.#keys.length)
-    reader.writeTuple(keys, key, values, value, copies)
-    this.#copyEnds[i] = copies.length
-    this.#timestamps[i] = timestamp
+  /** Adds the row of an index entry: to the batch if the entry covers it and no earlier row is to be fetched, and else to the list. */
+  addEntry(
+    reader: EntryReader | null,
+    keys: Uint8Array,
+    key: number,
+    values: Slab,
+    value: number,
+    end: number,
+    at: number,
+    tag: number,
+  ): void {
+    const suffix = suffixStart(values.bytes, value)
+    if (reader === null || this.count > 0 || !reader.covers(values.bytes, value))
+      return this.add(values.bytes, suffix, end, tag)
+    const tuples = this.#tuples
+    const first = tuples.length
+    tuples.u32(this.#storage)
+    tuples.words(values, suffix, end)
+    const tuple = tuples.length
+    reader.writeTuple(keys, key, values, value, tuples)
+    this.tags[this.batch.count] = tag
+    this.batch.add(tuples.slab, first, tuple, tuple, tuples.length, at)
   }
 
   /** Adds the rows of a cursor to the batch. They outlast the cursor, but not its next wait. */

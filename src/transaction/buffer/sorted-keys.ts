@@ -175,9 +175,8 @@ export class KeyWalk {
     for (const run of runs) {
       const position = { run: run?.ids, low: 0, high: run?.length ?? keys.ascending, at: 0, id: 0 }
       if (start !== undefined) position.low = this.#lowerBound(position, start)
-      // Most runs have no key in a narrow span.
-      if (position.low === position.high || (end !== undefined && !this.#isBelow(position, position.low, end))) continue
-      if (end !== undefined) position.high = this.#lowerBound(position, end)
+      if (end !== undefined) position.high = this.#gallop(position, end)
+      if (position.low === position.high) continue
       position.at = reverse ? position.high - 1 : position.low
       this.#positions.push(position)
     }
@@ -212,8 +211,15 @@ export class KeyWalk {
     return this.keys.compare(run === undefined ? at : run.get(at), key, 0, key.length) < 0
   }
 
-  #lowerBound(position: Position, key: Uint8Array): number {
-    let { low, high } = position
+  /** As `lowerBound`, by exponential search: most spans are narrow. */
+  #gallop(position: Position, key: Uint8Array): number {
+    let { low } = position
+    let at = low
+    for (let step = 1; at < position.high && this.#isBelow(position, at, key); at += step, step *= 4) low = at + 1
+    return this.#lowerBound(position, key, low, Math.min(at, position.high))
+  }
+
+  #lowerBound(position: Position, key: Uint8Array, low = position.low, high = position.high): number {
     while (low < high) {
       const middle = (low + high) >>> 1
       if (this.#isBelow(position, middle, key)) low = middle + 1

@@ -25,6 +25,9 @@ export function checkLater(
   values: readonly Value[],
 ): void {
   const constraint = writer.options.access.descriptor.constraints.find((c) => c.index === access.descriptor.oid)
+  // Nothing is stored under the prefix, but the tombstone fails the commit of a rival that has lost the check's lock.
+  // It is written now, because writes between the checks would make each of them sort the transaction's keys.
+  x.tx.delete(alone)
   queueCheck(x, {
     constraint,
     values: [alone, ...values],
@@ -42,8 +45,6 @@ export function checkLater(
 /** Returns the keys of the rows that have the value now, up to two. Others who write an equal one wait for the lock. */
 function* rowsWith(x: Execution, writer: RowWriter, alone: Uint8Array): Writing<Uint8Array[]> {
   yield* lock(x, alone, forUpdate)
-  // Nothing is stored under the prefix, but the tombstone fails the commit of a rival that has lost this lock.
-  x.tx.delete(alone)
   const cursor = x.tx.cursor({ start: alone, end: prefixEnd(alone) }, { latest: true })
   const found: Uint8Array[] = []
   try {

@@ -102,8 +102,8 @@ test('a large transaction that has lost its locks overwrites nothing, and one th
 
 test('planted: implicit locks that nobody consults are noticed', async (t) => {
   const { keepImplicit } = LockTable.prototype
-  LockTable.prototype.keepImplicit = function (owner) {
-    keepImplicit.call(this, owner, { modeOf: () => -1 } as never)
+  LockTable.prototype.keepImplicit = function (owner, { pager }) {
+    keepImplicit.call(this, owner, { pager, modeOf: () => -1 } as never)
   }
   t.after(() => Object.assign(LockTable.prototype, { keepImplicit }))
   await using db = await open(':memory:')

@@ -1,13 +1,7 @@
 /** Turns the samples of a suite into figures: medians with their rounds, ratios to the peers, and geometric means. */
 
 export type SystemName =
-  | 'embedded'
-  | 'standalone'
-  | 'three-nodes'
-  | 'postgresql'
-  | 'postgresql-quorum'
-  | 'duckdb'
-  | 'sqlite'
+  'embedded' | 'standalone' | 'three-nodes' | 'postgresql' | 'postgresql-quorum' | 'duckdb' | 'sqlite'
 
 export const ownSystems: readonly SystemName[] = ['embedded', 'standalone', 'three-nodes']
 

@@ -65,7 +65,7 @@ export const pairs: readonly Pick<Comparison<unknown>, 'ours' | 'peers'>[] = [
 /** Waits, for at most `limitMs`, until flushes, compactions and vacuums no longer take CPU from the next turn. */
 export async function settle(system: System, limitMs: number): Promise<void> {
   const end = performance.now() + limitMs
-  for (let before = Number.NEGATIVE_INFINITY; system.cpuSeconds() - before > 0.015 && performance.now() < end; ) {
+  for (let before = Number.NEGATIVE_INFINITY; system.cpuSeconds() - before > 0.015 && performance.now() < end;) {
     before = system.cpuSeconds()
     await sleep(60)
   }

@@ -70,7 +70,7 @@ export async function compare(
   await using on = await open()
   await using off = await open()
   const rounds: number[][] = []
-  for (const end = performance.now() + 1000 * seconds; rounds.length < 9 || performance.now() < end; ) {
+  for (const end = performance.now() + 1000 * seconds; rounds.length < 9 || performance.now() < end;) {
     const costs = [0, 0]
     for (const side of rounds.length % 2 === 0 ? [0, 1] : [1, 0]) {
       await setKnobs(['', values][side])

@@ -59,7 +59,7 @@ export function redactCredentials(text: string): string {
 
 /** Yields the names of all pages. */
 export async function* listObjects(store: ObjectStore, prefix: string, after?: string): AsyncGenerator<string> {
-  for (let from = after; ; ) {
+  for (let from = after; ;) {
     const page = await store.list(prefix, from)
     yield* page.names
     if (page.next === undefined) return

@@ -22,7 +22,7 @@ export function encodeFrames(messages: readonly Uint8Array[]): Uint8Array {
 /** Yields views of the body. Throws protocol_violation if it is truncated. */
 export function* decodeFrames(body: Uint8Array): Generator<Uint8Array> {
   const view = new DataView(body.buffer, body.byteOffset, body.length)
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const end = at + 4 + (at + 4 <= body.length ? view.getUint32(at) : 0)
     if (end > body.length) throw new DbError('protocol_violation', `the message at byte ${at} is truncated`)
     yield body.subarray(at + 4, end)

@@ -239,7 +239,7 @@ export class JobRunner {
 
   async #drive(lease: Lease): Promise<void> {
     await this.#io.tasks.yield()
-    for (let failures = 0; !this.#stopped && !lease.lost && !isFinished(lease.record); ) {
+    for (let failures = 0; !this.#stopped && !lease.lost && !isFinished(lease.record);) {
       try {
         await this.#advance(lease)
       } catch (error) {

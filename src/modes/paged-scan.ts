@@ -69,7 +69,7 @@ export abstract class PagedScan<Options extends PagedScanOptions> extends Operat
   }
 
   override nextBatch(x: Execution): Step {
-    for (const tests = this.options.filter?.tests; ; ) {
+    for (const tests = this.options.filter?.tests; ;) {
       this.#arena.advance()
       const step = this.#read > 0 && x.spent ? YIELD : this.fill(x)
       if (step !== ROW) return step

@@ -153,7 +153,7 @@ export class SoloReplica implements Replica {
 
   async close(): Promise<void> {
     // Applying an entry may propose another, as dropping a temporary table does for its sequence.
-    for (let last = -1; last !== this.#lastIndex; ) {
+    for (let last = -1; last !== this.#lastIndex;) {
       last = this.#lastIndex
       await this.#log.sync()
       await this.#queue.idle()

@@ -34,7 +34,7 @@ class Frames {
   }
 
   feed(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const needed = this.untyped ? 8 : 5
       if (this.#filled < needed) {
         this.#header[this.#filled++] = chunk[at++]

@@ -43,13 +43,7 @@ export interface DiskOperation {
  * fails with that error.
  */
 export type DiskFault =
-  | 'crash'
-  | 'skip'
-  | 'misdirect'
-  | 'io_error'
-  | 'disk_full'
-  | 'insufficient_privilege'
-  | 'insufficient_resources'
+  'crash' | 'skip' | 'misdirect' | 'io_error' | 'disk_full' | 'insufficient_privilege' | 'insufficient_resources'
 
 interface NameChange {
   readonly from: string | undefined

@@ -40,7 +40,7 @@ class Content {
   put(bytes: Uint8Array, position: number): void {
     const end = position + bytes.length
     if (end > this.length) this.length = end
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const start = (position + at) % pageBytes
       const count = Math.min(pageBytes - start, bytes.length - at)
       const part = bytes.subarray(at, at + count)
@@ -52,7 +52,7 @@ class Content {
   }
 
   copy(into: Uint8Array, intoOffset: number, position: number, count: number): void {
-    for (let at = 0; at < count; ) {
+    for (let at = 0; at < count;) {
       const start = (position + at) % pageBytes
       const part = Math.min(pageBytes - start, count - at)
       const page = this.#pages[(position + at - start) / pageBytes] ?? zeros
@@ -166,7 +166,7 @@ export class SimFile {
   /** Makes a random subset of the sectors that a write touched durable. */
   #applySome(bytes: Uint8Array, position: number, random: SimRandom): void {
     const keep = random.pick([0, 0.5, 0.9, 1])
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const sectorEnd = (Math.floor((position + at) / sectorBytes) + 1) * sectorBytes - position
       const end = Math.min(bytes.length, sectorEnd)
       if (random.chance(keep)) this.#durable.put(bytes.subarray(at, end), position + at)

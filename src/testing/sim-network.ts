@@ -361,7 +361,7 @@ export class SimSocket implements Socket {
 
   #take(bytes: number): Uint8Array {
     const out = new Uint8Array(bytes)
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const chunk = this.#outgoing.shift()!
       if (chunk.length > bytes - at) this.#outgoing.unshift(chunk.subarray(bytes - at))
       out.set(chunk.subarray(0, bytes - at), at)

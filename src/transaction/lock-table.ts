@@ -461,7 +461,7 @@ export class LockTable {
 
   #wake(lock: Lock): void {
     let ahead = 0
-    for (let i = 0; i < lock.queue.length; ) {
+    for (let i = 0; i < lock.queue.length;) {
       const wait = lock.queue[i]
       if ((this.#conflicts[wait.mode] & ahead) === 0 && this.#isFree(wait)) grant(wait)
       else {

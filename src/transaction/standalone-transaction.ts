@@ -154,7 +154,7 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
   async #prepare(preparation: Preparation): Promise<void> {
     const { io } = this.store
     const logged = await addParts(this)
-    for (let id = 0; id < this.rowLocks.size && !this.ended; ) {
+    for (let id = 0; id < this.rowLocks.size && !this.ended;) {
       const end = Math.min(id + knobs.standaloneSliceLocks, this.rowLocks.size)
       id = checkLocks(this, id, end)
       await (id < end ? this.probe.ready() : io.scheduler.pace('validating a large commit', 'urgent'))

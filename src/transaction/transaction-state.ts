@@ -314,7 +314,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     this.statement = this.statements = image.statements
     this.overlay.changeLog = image.changeLog
     if (image.writes === undefined) return
-    for (const writes = new WriteSetReader(image.writes); writes.left > 0; ) {
+    for (const writes = new WriteSetReader(image.writes); writes.left > 0;) {
       writes.next()
       const key = image.writes.subarray(writes.keyStart, writes.keyEnd)
       if (writes.valueStart < 0) this.delete(key)

@@ -32,7 +32,7 @@ export async function watchedCluster() {
     })
     server.on('data', (chunk: Buffer) => {
       client.write(chunk)
-      for (frames.feed(chunk); frames.next(); ) {
+      for (frames.feed(chunk); frames.next();) {
         if (frames.type !== backend.error) continue
         body.open(frames)
         const { sqlstate, error } = readReport(body)

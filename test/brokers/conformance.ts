@@ -153,7 +153,7 @@ export const checks = {
     const subscription = await topic.subscribe('first')
     const count = 96
     await topic.publish(Array.from({ length: count }, (_, i) => new Uint8Array(256 << 10).fill(i)))
-    for (let seen = 0; seen < count; ) {
+    for (let seen = 0; seen < count;) {
       const batch = await subscription.next()
       assert.ok(batch.length <= 32, `${batch.length} messages of 256 KiB were buffered`)
       for (const { bytes } of batch) assert.deepEqual([bytes.length, bytes.at(-1)], [256 << 10, seen++])

@@ -54,7 +54,7 @@ for (const engine of chosenAdapters) {
       await db.query(insert, [acknowledged++])
       const checkpoint = db.query('checkpoint').catch(() => undefined)
       // Kills a little later in each round, once the flush has begun or ended.
-      for (let seen = 0; seen <= 2 * round; ) {
+      for (let seen = 0; seen <= 2 * round;) {
         const status = (await statusOf(node)).engine
         if (status.memtables > 1 || status.memtableEntries < 10_000) seen++
       }

@@ -221,7 +221,7 @@ test('pages follow one another without gap or repetition; positions are checked'
     Array.from({ length: 25 }, (_, i) => i),
   )
   const seen: number[] = []
-  for (let at = '0'; ; ) {
+  for (let at = '0'; ;) {
     const { body, headers } = await ask(`${events}?lc=${at}&limit=10`)
     if (body.events.length === 0) break
     seen.push(...body.events.map((e: any) => e.value))

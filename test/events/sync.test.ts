@@ -21,7 +21,7 @@ const keys = async (db: string) => (await ask(`${db}/e?from=0&limit=10000`)).bod
 
 /** Until the store has so many events. */
 async function filled(db: string, count: number): Promise<void> {
-  for (let lc = 0, seen = 0; seen < count; ) {
+  for (let lc = 0, seen = 0; seen < count;) {
     const { body } = await ask(`${db}/e?lc=${lc}&wait=60`)
     seen += body.events.length
     lc = body.next
@@ -93,7 +93,7 @@ test('tokens are asked of other stores too, and refusals are told', async () => 
   assert.equal((await post(`${left}/sync`, { peer: right, token: 'secret' })).body.sent, 1)
   await post(`${left}/sync`, { peer: right, token: 'secret', live: true })
   await post(`${left}/e`, [2])
-  for (let count = 0; count < 2; ) {
+  for (let count = 0; count < 2;) {
     const read = await ask(`${right}/e?lc=${count}&wait=60`, { headers: { authorization: 'Bearer secret' } })
     count = read.body.next
   }

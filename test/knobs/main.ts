@@ -14,7 +14,7 @@ import { cachedScript, type Suite, script } from './suites.ts'
 async function narrow(all: string[], fails: (changes: string[]) => Promise<boolean>): Promise<string[]> {
   let needed = all
   for (let size = 2 ** Math.ceil(Math.log2(all.length)); size >= 1; size /= 2) {
-    for (let at = 0; at < needed.length; ) {
+    for (let at = 0; at < needed.length;) {
       const rest = needed.toSpliced(at, size)
       if (await fails(rest)) needed = rest
       else at += size

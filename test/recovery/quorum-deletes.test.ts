@@ -134,7 +134,7 @@ async function liveRows(cluster: SimCluster, reader: AsyncIterable<Batch>): Prom
   await cluster.until(() => batches !== undefined, '60s')
   let rows = 0
   for (const { bytes } of await reading)
-    for (const entry = new EntryReader(bytes); entry.next(); ) if (decodeRecord(entry.value!).cells) rows++
+    for (const entry = new EntryReader(bytes); entry.next();) if (decodeRecord(entry.value!).cells) rows++
   return rows
 }
 

@@ -49,7 +49,7 @@ releaseTest(`sums hold on a standby and after its promotion (SEED=${seed})`, asy
     await using reader = await open(node.url)
     await until('the tables', 60_000, async () => (await stateOf(reader).catch(() => undefined))?.total != null)
     const seen = new Set<unknown>()
-    for (const end = Date.now() + 60_000; seen.size < 4; ) {
+    for (const end = Date.now() + 60_000; seen.size < 4;) {
       const { total, transfers } = await stateOf(reader)
       assert.equal(total, accounts * 100)
       assert.ok(Date.now() < end, 'the standby does not advance')

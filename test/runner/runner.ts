@@ -49,7 +49,7 @@ export async function runBatches(batches: readonly (readonly string[])[], option
 
 async function runWhole(batch: readonly string[], options: RunOptions): Promise<void> {
   if (options.isLate()) options.report.late(batch)
-  else for (let left = batch; left.length > 0; ) left = await runBatch(left, options)
+  else for (let left = batch; left.length > 0;) left = await runBatch(left, options)
 }
 
 /** Returns the files that never started, because an earlier one ended the process. */

@@ -63,7 +63,7 @@ export async function verifyBackups(repository: Repository, progress?: (so: Veri
   }
   const verifyPart = async (part: Part): Promise<void> => {
     let count = 0
-    for (const entries = new EntryReader(await repository.readPart(part)); entries.next(); ) count++
+    for (const entries = new EntryReader(await repository.readPart(part)); entries.next();) count++
     if (count !== part.count) throw new DbError('data_corrupted', `${part.name} has ${count} of ${part.count} entries`)
     result.objects++
     result.bytes += part.bytes

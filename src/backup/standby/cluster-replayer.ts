@@ -50,7 +50,7 @@ export class ClusterReplayer implements Replayer {
   }
 
   async addChanges(bytes: Uint8Array): Promise<void> {
-    for (const entry = new EntryReader(bytes); entry.next(); ) {
+    for (const entry = new EntryReader(bytes); entry.next();) {
       const { key, value, timestamp } = entry
       const storage = storageOfKey(key)
       if (storage >= this.#target.firstIdentifier) throw idsOverlap()
@@ -93,7 +93,7 @@ export class ClusterReplayer implements Replayer {
   async mergeQuorumEntries(bytes: Uint8Array): Promise<void> {
     const { quorum } = this.#target
     const entries: { key: Uint8Array; record: Uint8Array }[] = []
-    for (const entry = new EntryReader(bytes); entry.next(); ) entries.push({ key: entry.key, record: entry.value! })
+    for (const entry = new EntryReader(bytes); entry.next();) entries.push({ key: entry.key, record: entry.value! })
     for (const replicas of new Set(entries.map(({ key }) => replicasOf(key)))) await quorum.loadRing(replicas)
     await quorum.node.writes.writeEntries(entries, 'quorum')
   }

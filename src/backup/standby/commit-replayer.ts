@@ -51,7 +51,7 @@ export class CommitReplayer implements Replayer {
 
   async addChanges(bytes: Uint8Array): Promise<void> {
     const { store } = this.#target
-    for (const entry = new EntryReader(bytes); entry.next(); ) {
+    for (const entry = new EntryReader(bytes); entry.next();) {
       const { key, value, timestamp } = entry
       const storage = storageOfKey(key)
       if (storage > this.highestStorage) this.highestStorage = storage

@@ -107,7 +107,7 @@ export class Follower {
   async drain(): Promise<void> {
     await this.stop()
     const { clock, tasks } = this.#target.store.io
-    for (let progressed = clock.monotonicMicros(); clock.monotonicMicros() - progressed < patienceMs * 1000; ) {
+    for (let progressed = clock.monotonicMicros(); clock.monotonicMicros() - progressed < patienceMs * 1000;) {
       const from = this.#next
       await this.#attempt(async () => {
         const repository = await this.#open()

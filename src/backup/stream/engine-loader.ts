@@ -25,7 +25,7 @@ export class EngineLoader {
   /** Snapshot batches must come in order, and before all changes. */
   async addSnapshot(bytes: Uint8Array): Promise<void> {
     const writer = (this.#writer ??= this.#engine.versionWriter())
-    for (const entry = new EntryReader(bytes); entry.next(); ) {
+    for (const entry = new EntryReader(bytes); entry.next();) {
       const key = withoutNodeId(entry.key)
       if (key === entry.key) writer.add(key, entry.timestamp, entry.value)
       else {
@@ -41,7 +41,7 @@ export class EngineLoader {
   async addChanges(bytes: Uint8Array, after: Timestamp, until: Timestamp): Promise<void> {
     await this.#ingest()
     let open = 0
-    for (const entry = new EntryReader(bytes); entry.next() && entry.timestamp <= until; ) {
+    for (const entry = new EntryReader(bytes); entry.next() && entry.timestamp <= until;) {
       if (entry.timestamp <= after) continue
       if (entry.timestamp !== open) this.#commit(open)
       open = entry.timestamp

@@ -45,7 +45,7 @@ export async function* readEvents({ events, batchBytes }: NodeStores, positions:
     positions[`settings ${name}`] = crc32(text)
     const key = entryKey(recordEntry, name)
     const position = `events ${store.identity.store} ${store.identity.incarnation}`
-    for (const end = store.position; (positions[position] ?? 0) < end; ) {
+    for (const end = store.position; (positions[position] ?? 0) < end;) {
       const { ids, upTo } = await store.idsAfter(positions[position] ?? 0, knobs.backupPageEvents, undefined)
       const keys = ids.map((id) => id.key)
       for await (const records of recordsOf(store, keys)) {
@@ -69,7 +69,7 @@ export async function* readEventsSince(stores: NodeStores, positions: Positions,
 
 async function* recordsOf(store: SyncStore, keys: readonly Uint8Array[]): AsyncGenerator<readonly Uint8Array[]> {
   let behind: Uint8Array | undefined
-  for (let from = 0; from < keys.length; ) {
+  for (let from = 0; from < keys.length;) {
     const page = await store.records(keys.slice(from), knobs.backupEventPageBytes, store.position, behind)
     yield page.records
     from += page.taken
@@ -88,7 +88,7 @@ export async function applyEventEntries(
   targets = (name: string): readonly string[] => [name],
 ): Promise<void> {
   const records = new Map<string, Uint8Array[]>()
-  for (const entry = new EntryReader(bytes); entry.next(); ) {
+  for (const entry = new EntryReader(bytes); entry.next();) {
     if (entry.timestamp > until) continue
     for (const name of targets(Buffer.from(entry.key.subarray(1)).toString())) {
       if (entry.key[0] === settingsEntry)

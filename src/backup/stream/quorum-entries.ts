@@ -156,7 +156,7 @@ async function reconcileLate({ store, quorum }: NodeStores, entries: readonly En
     insertsOf(decodeRecord(record)).some(({ timestamp }) => timestamp < lateBefore)
   const { late = [], fresh = [] } = Object.groupBy(entries, (entry) => (isLate(entry) ? 'late' : 'fresh'))
   for (const group of Map.groupBy(late, ({ key }) => tableOf(key)).values()) {
-    for (let at = 0; at < group.length; ) {
+    for (let at = 0; at < group.length;) {
       const rows = group.slice(at, at + knobs.backupQuorumPageRows)
       // A partition's record precedes its rows, because range tombstones are purged last.
       const keys = rows.flatMap(({ key }) => [partitionKeyOf(key), key].filter((k) => k !== undefined))
@@ -197,7 +197,7 @@ export async function* readQuorumChanges(stores: NodeStores, positions: Position
 /** Merges the entries at or below `until` into this node's replica. */
 export async function applyQuorumEntries(quorum: QuorumTables, bytes: Uint8Array, until: number): Promise<void> {
   const entries: Entry[] = []
-  for (const entry = new EntryReader(bytes); entry.next(); )
+  for (const entry = new EntryReader(bytes); entry.next();)
     if (entry.timestamp <= until) entries.push({ key: entry.key, record: entry.value! })
   for (const replicas of new Set(entries.map(({ key }) => replicasOf(key)))) await quorum.loadRing(replicas)
   for (let from = 0; from < entries.length; from += knobs.backupQuorumPageRows)

@@ -124,7 +124,7 @@ export class CutOver {
   async #refresh(all: readonly string[]): Promise<void> {
     const { target, print } = this.#running
     for (const view of all) await target.query(`refresh materialized view ${view} with no data`)
-    for (let views = all; views.length > 0; ) {
+    for (let views = all; views.length > 0;) {
       const later: string[] = []
       for (const view of views)
         await target.query(`refresh materialized view ${view}`).then(

@@ -196,7 +196,7 @@ export class EmbeddedChannel implements Channel {
   async #guarded<T>(body: () => Promise<T>, single = false): Promise<T> {
     if (this.broken) throw this.#io.guest?.failure ?? new DbError('connection_does_not_exist', 'the session is closed')
     const repeats = single && this.status === 'I'
-    for (let waits = false; ; ) {
+    for (let waits = false; ;) {
       try {
         if (waits || this.#session.admit() === WAIT) await this.#settle(WAIT, () => this.#session.ready())
         this.#session.task.resume()

@@ -31,7 +31,7 @@ class Summary {
 
   add(part: Uint8Array): void {
     const frame = messageReader()
-    for (frame.feed(part); this.#bytes <= maxReplayBytes && frame.next(); ) {
+    for (frame.feed(part); this.#bytes <= maxReplayBytes && frame.next();) {
       if (this.executes > 0 && frame.type !== frontend.sync && frame.type !== frontend.flush) this.isPlain = false
       if (frame.type === frontend.copyData) continue
       this.#bytes += frame.type === frontend.query || frame.type === frontend.parse ? frame.end - frame.start : 64
@@ -136,7 +136,7 @@ export class Request {
 
   withoutExecute(): Uint8Array {
     const out = new ByteWriter(this.bytes)
-    for (const frame = this.#frames(); frame.next(); ) if (frame.type !== frontend.execute) writeFrame(out, frame)
+    for (const frame = this.#frames(); frame.next();) if (frame.type !== frontend.execute) writeFrame(out, frame)
     return out.copy()
   }
 

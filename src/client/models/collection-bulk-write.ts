@@ -69,7 +69,7 @@ export async function bulkWrite<Id>(
   const writeErrors: BulkWriteError['writeErrors'][number][] = []
   let firstError: DbError | undefined
   // Consecutive inserts share a statement. If it fails, they run singly up to this index.
-  for (let index = 0, singleUpTo = 0; index < operations.length; ) {
+  for (let index = 0, singleUpTo = 0; index < operations.length;) {
     let count = 1
     const isInsert = (at: number): boolean => operations[at]?.[0] === 'insertOne'
     while (

@@ -225,7 +225,7 @@ export async function createIndex(
 /** Builds online, except in a transaction. If another client is building the same index, waits for it. */
 async function ensureIndex(table: ModelTable, name: string, body: string, unique: boolean): Promise<void> {
   const kind = `${unique ? 'unique ' : ''}index${table.inTransaction ? '' : ' concurrently'}`
-  for (let idlePolls = 0, attempts = 0; ; ) {
+  for (let idlePolls = 0, attempts = 0; ;) {
     const found = (await readIndexes(table)).find((index) => index.name === name)
     if (found === undefined) {
       try {

@@ -40,17 +40,7 @@ type DottedPaths = { readonly [path: `${string}.${string}`]: unknown }
 type Fields<T, V> = { readonly [K in keyof T]?: V } & { readonly [path: `${string}.${string}`]: V }
 type Amount = number | bigint | { readonly _bsontype: 'Decimal128' | 'Long' }
 type TypeName =
-  | 'null'
-  | 'number'
-  | 'string'
-  | 'object'
-  | 'array'
-  | 'bool'
-  | 'date'
-  | 'objectId'
-  | 'binData'
-  | 'long'
-  | 'decimal'
+  'null' | 'number' | 'string' | 'object' | 'array' | 'bool' | 'date' | 'objectId' | 'binData' | 'long' | 'decimal'
 
 export interface Operators<V> {
   readonly $eq?: Match<V>

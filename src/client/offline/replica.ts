@@ -123,7 +123,7 @@ export class Replica {
   /** @param known the state, if it has just been written */
   async #load(known: DeviceState | undefined, written: ReadonlyMap<string, LoadedRows>): Promise<void> {
     const loaded = new Map([...this.loaded, ...written])
-    for (let state = known; ; ) {
+    for (let state = known; ;) {
       if (state !== undefined && this.#hasEnded(state)) return
       const newest = state ?? this.state
       const wanted = this.#owner.wanted(newest)

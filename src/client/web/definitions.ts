@@ -32,8 +32,7 @@ export function sql<Row = AnyRow>(strings: TemplateStringsArray, ...values: read
 export type Statement = OrmQuery | SqlQuery<unknown>
 
 type Validated<Output> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly unknown[] }
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly unknown[] }
 
 /** The interface that Zod, Valibot and ArkType share. */
 export interface StandardSchema<Input, Output> {

@@ -27,7 +27,7 @@ export async function readEvents(
   silenceMs = 1.5 * heartbeatMs
   const [reader, decoder] = [head.body!.getReader(), new TextDecoder()]
   const group: StreamEvent[] = []
-  for (let rest = ''; ; ) {
+  for (let rest = ''; ;) {
     const { done, value } = await watched(reader.read())
     if (done) return undefined
     const lines = decoder.decode(value, { stream: true }).split('\n')

@@ -15,7 +15,7 @@ test('any list is rebuilt from the sketch of any other, with duplicates and move
   const property = fc.property(values, splices, (before, changes) => {
     const after = changes.reduce((list, [at, count, added]) => list.toSpliced(at, count, ...added), before)
     const [old, wanted] = [before, after].map((list) => list.map((n) => ({ n, text: 'x'.repeat(200) })))
-    for (let cells: number | undefined; ; ) {
+    for (let cells: number | undefined; ;) {
       const query = new RequestedQuery('', { query: '{}', id: '', usedAt: 0, through: 0 }, old, cells)
       const resumed = resumeFrom(
         query.request.sketch!,

@@ -90,7 +90,7 @@ function difference(sketch: Uint8Array, edges: readonly number[]): Set<number> |
   const found = new Set<number>()
   const candidates = Array.from({ length: table.length / cellWords }, (_, cell) => cell * cellWords)
   // Each key empties a cell for good. The bound also ends the loop for a corrupt sketch.
-  for (let left = candidates.length; left > 0 && candidates.length > 0; ) {
+  for (let left = candidates.length; left > 0 && candidates.length > 0;) {
     const at = candidates.pop()!
     const key = table[at] * word + table[at + 1]
     if (key === 0 || salted(key, 3) !== table[at + 2]) continue

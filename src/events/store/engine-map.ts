@@ -199,7 +199,7 @@ export class EngineMaps {
     const cursor = this.#engine.cursor(span, maxTimestamp, { reverse })
     const out: PackedEntries[] = []
     try {
-      for (let left = limit; left > 0; ) {
+      for (let left = limit; left > 0;) {
         const step = cursor.next(Math.min(1_024, left))
         if (step === ROW) {
           out.push(packEntries(cursor.batch, prefix.length))

@@ -183,7 +183,7 @@ export class EventFinder {
    */
   async visit(slots: readonly Slot[], visitor: (slot: Slot, cell: StoredCell | undefined) => boolean): Promise<void> {
     const ahead = new Ahead()
-    for (let i = 0; i < slots.length; ) {
+    for (let i = 0; i < slots.length;) {
       const part: Slot[] = []
       const runs: number[] = []
       const keys: Uint8Array[] = []
@@ -218,7 +218,7 @@ export class EventFinder {
   /** What stands of keys, in their order, as long as the visitor answers true. */
   async visitKeys(keys: readonly Uint8Array[], visitor: (cell: StoredCell | undefined) => boolean): Promise<void> {
     const ahead = new Ahead()
-    for (let i = 0; i < keys.length; ) {
+    for (let i = 0; i < keys.length;) {
       const part = keys.slice(i, i + ahead.events)
       const cells = await this.cells(part)
       ahead.read(cells)

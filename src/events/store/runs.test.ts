@@ -71,7 +71,7 @@ async function compareRange(store: EventStore, random: SimRandom, known: readonl
     .filter(({ key }) => afterKey === undefined || (reverse ? key < afterKey : key > afterKey))
   if (reverse) wanted.reverse()
   const found: Known[] = []
-  for (let behind = afterKey; found.length < limit; ) {
+  for (let behind = afterKey; found.length < limit;) {
     const page = await store.range({ fromMs, toMs, afterKey: behind, reverse, limit: limit - found.length })
     const bytes = page.events.reduce((sum, e) => sum + e.value.length, 0)
     assert.ok(bytes <= 20_000 || page.events.length === 1, `a page of ${bytes} bytes`)
@@ -84,7 +84,7 @@ async function compareRange(store: EventStore, random: SimRandom, known: readonl
 
 async function compareChanges(store: EventStore, random: SimRandom, known: readonly Known[]): Promise<void> {
   const found: Known[] = []
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const limit = random.pick([1, 3, 50, 1_000])
     const page = await store.changes(after, limit)
     if (page.events.length === 0) break
@@ -225,7 +225,7 @@ test('a page of conflicts has so many bytes, and the next begins where it ended'
   }
   for (const limit of [1, 2, 1_000]) {
     const listed: string[] = []
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       read.bytes = 0
       const page = await store.conflicts(limit, after)
       assert.ok(page.conflicts.length <= Math.min(limit, 2) && read.bytes < 60_000, `${read.bytes} bytes`)

@@ -242,7 +242,7 @@ export class StoreReader {
 
   /** Every event's key and hash in the order of reception; ones that moved on come with their last hash at the end. */
   async eachId(life: Life, visit: (key: Uint8Array, hash: Uint8Array) => void): Promise<void> {
-    for (let at = 0; at < life.position; ) {
+    for (let at = 0; at < life.position;) {
       const slots = await this.#finder.slots(at, life.position, pageSlots)
       if (slots.length === 0) break
       for (const { key, hash } of slots) if (key !== undefined) visit(key, hash!)

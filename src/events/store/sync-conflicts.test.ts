@@ -28,7 +28,7 @@ const refused = { code: 'event_conflict' }
 /** Values by key, that which stands first; those that a store refused itself are left out. */
 async function listed(store: SyncStore): Promise<Record<string, string[]>> {
   const out: Record<string, string[]> = {}
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await store.conflicts(7, after)
     for (const { key, kept, other } of page.conflicts) {
       if (other.sequence === 0) continue

@@ -52,7 +52,7 @@ async function fill(store: EventStore, n: number, bytes = 20): Promise<void> {
 /** All of a store as comparable text, positions left out. */
 export async function contents(store: EventStore): Promise<string[]> {
   const out: string[] = []
-  for (let afterKey: string | undefined; ; ) {
+  for (let afterKey: string | undefined; ;) {
     const page = await store.range({ limit: 1_000_000, afterKey })
     out.push(...page.events.map(asText))
     if (page.afterKey === undefined) return out

@@ -135,7 +135,7 @@ class SyncSession {
     let [ourEnd, theirEnd] = [start.position, theirStart.position]
     let conflicts = 0
     // Another sync of the two may overtake this one, whose page then completes nothing; that does not last.
-    for (let last = -1, idle = 0; ; ) {
+    for (let last = -1, idle = 0; ;) {
       await this.#page(turn)
       if (this.#placed >= ourEnd && this.#received >= theirEnd) {
         if (this.#report.conflicts === conflicts) return

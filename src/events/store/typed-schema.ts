@@ -23,8 +23,7 @@ export interface StandardSchema<In = unknown, Out = In> {
 }
 
 type StandardResult<Out> =
-  | { readonly value: Out; readonly issues?: undefined }
-  | { readonly issues: readonly StandardIssue[] }
+  { readonly value: Out; readonly issues?: undefined } | { readonly issues: readonly StandardIssue[] }
 
 interface StandardIssue {
   readonly message: string

@@ -184,7 +184,7 @@ export class TypedStore<Out = unknown, In = Out> {
     afterKey?: string
   } = {}): Promise<TypedConflict<Out>[]> {
     const out: TypedConflict<Out>[] = []
-    for (let after = afterKey; out.length < limit; ) {
+    for (let after = afterKey; out.length < limit;) {
       const page = await this.events.conflicts(limit - out.length, after)
       for (const { key, kept, other } of page.conflicts) out.push({ key, kept: typed(kept), other: typed(other) })
       if (page.after === undefined) break

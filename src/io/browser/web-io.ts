@@ -28,7 +28,7 @@ class WebRandom implements Random {
   /** Asking the system anew for every number would cost more than the number. */
   bytes(length: number): Uint8Array {
     const out = new Uint8Array(length)
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       if (this.#used === bufferBytes) {
         crypto.getRandomValues(this.#buffer)
         this.#used = 0

@@ -52,7 +52,7 @@ export const maxIncomingBytes = 8 << 20
 async function readBody({ body, url }: Response, onProgress?: () => void): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
-  for (const reader = body?.getReader(); reader !== undefined; ) {
+  for (const reader = body?.getReader(); reader !== undefined;) {
     const { done, value } = await reader.read()
     if (done) break
     onProgress?.()

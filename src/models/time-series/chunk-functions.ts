@@ -36,7 +36,7 @@ function* listChunks(session: QueryContext, oid: number): Steps<SqlRecord[]> {
   const width = BigInt(durationOf(table, 'chunk_interval', session.types))
   const types = [timestamptzOid, timestamptzOid, int8Oid].map((type) => session.types.types.type(type))
   const chunks: SqlRecord[] = []
-  for (let span = rowSpan(table); ; ) {
+  for (let span = rowSpan(table); ;) {
     const time = yield* firstTime(session, span)
     if (time === undefined) return chunks
     const first = BigInt(time) - (((BigInt(time) % width) + width) % width)

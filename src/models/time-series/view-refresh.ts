@@ -103,7 +103,7 @@ export function* backlogOf(
   let [start, end]: TimeRange = [0, 0]
   const subscription = store.feed.subscribe({ spans: [span], after: position })
   try {
-    for (let resolved = position; resolved < target; ) {
+    for (let resolved = position; resolved < target;) {
       const batch = yield* awaited(session, subscription.next(0))
       for (const { key } of batch.changes) {
         const time = timeOfKey(key)

@@ -52,7 +52,7 @@ function* scan(
   const cursor = x.tx.cursor({ start: start ?? span.start, end: span.end })
   const expired: Uint8Array[] = []
   try {
-    for (let rows = 0; ; ) {
+    for (let rows = 0; ;) {
       if (!(yield* nextBatch(x, cursor))) return [expired]
       const { count, slabs, slab, keyStart, keyEnd, valueStart } = cursor.batch
       const keyAt = (i: number): Uint8Array => new Uint8Array(slabs[slab[i]].bytes.subarray(keyStart[i], keyEnd[i]))

@@ -48,7 +48,7 @@ export class LocalIndexes {
   }
 
   async #maintain(): Promise<void> {
-    for (let hasMore = true; hasMore && !this.task.stopped; ) {
+    for (let hasMore = true; hasMore && !this.task.stopped;) {
       if (this.#isOutdated)
         await this.#followCatalog().catch((error: unknown) => {
           this.#isOutdated = true

@@ -43,9 +43,7 @@ const decoder = new TextDecoder()
 
 /** An event's JSON text, or an object from a view. A merged row has its cells, which hold the text of its values. */
 export type RowText =
-  | Uint8Array
-  | StoredAnswer
-  | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
+  Uint8Array | StoredAnswer | { readonly row: Readonly<Record<string, unknown>>; readonly cells?: string }
 
 export interface FoundRow {
   readonly key: string

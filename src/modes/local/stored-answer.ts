@@ -28,7 +28,7 @@ function endOf(bytes: Uint8Array, start: number): number {
   for (let at = start; at < bytes.length; at++) {
     const byte = bytes[at]
     if (byte === quote) {
-      for (at++; at < bytes.length && bytes[at] !== quote; ) at += bytes[at] === backslash ? 2 : 1
+      for (at++; at < bytes.length && bytes[at] !== quote;) at += bytes[at] === backslash ? 2 : 1
       if (depth === 0) return at + 1
     } else if (byte === openBrace || byte === openBracket) depth++
     else if (depth === 0 && (byte === comma || byte === closeBrace)) return at
@@ -94,7 +94,7 @@ export class StoredAnswer {
   /** Returns a member of `members`, or undefined if it has none. */
   member(name: Uint8Array): unknown {
     const { bytes } = this.#page
-    for (let at = this.#start; bytes[at] === quote; ) {
+    for (let at = this.#start; bytes[at] === quote;) {
       const isWanted = startsWith(bytes, at, name)
       const start = isWanted ? at + name.length : endOf(bytes, at) + 1
       const end = endOf(bytes, start)

@@ -64,7 +64,7 @@ export class PlainRow implements Row {
   /** Sets `cell` and returns true. Returns null for NULL, and false if the row is older than the column. */
   find(wanted: number): boolean | null {
     const { bytes } = this.page
-    for (let { cellsStart: at, end } = this; at < end; ) {
+    for (let { cellsStart: at, end } = this; at < end;) {
       let column = 0
       let length = 0
       for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) column |= ((byte = bytes[at++]) & 0x7f) << shift

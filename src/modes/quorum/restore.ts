@@ -57,7 +57,7 @@ async function copyRows(session: DdlContext, restore: TableRestore): Promise<voi
   for (const { slices, steps } of await planPasses(restore, io.tasks.heapBytes / 8)) {
     const records: Records = new Map()
     for await (const { bytes, until } of readSteps(restore.repository, steps, ['quorum'])) {
-      for (const entry = new EntryReader(bytes); entry.next(); ) {
+      for (const entry = new EntryReader(bytes); entry.next();) {
         if (entry.timestamp > until || !slices.has(sliceOf(entry.key))) continue
         const name = keyName(entry.key)
         records.set(name, mergeEncoded(records.get(name) ?? noBytes, new Uint8Array(entry.value!)))
@@ -78,7 +78,7 @@ async function planPasses({ repository, plan, relations, progress }: TableRestor
   const parts: { step: RestoreStep; first: number; last: number }[] = []
   for await (const { bytes, ...step } of readSteps(repository, plan.steps, ['quorum'])) {
     let [first, last] = [Number.POSITIVE_INFINITY, -1]
-    for (const entry = new EntryReader(bytes); entry.next(); ) {
+    for (const entry = new EntryReader(bytes); entry.next();) {
       if (!tables.has(tableOf(entry.key))) continue
       const slice = sliceOf(entry.key)
       sizes.set(slice, (sizes.get(slice) ?? 0) + entry.key.length + entry.value!.length + recordOverhead)

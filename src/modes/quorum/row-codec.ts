@@ -120,7 +120,7 @@ export class RowCodec {
       if (register !== undefined) into[register] = missing[column - 1]
     }
     const bytes = cells!
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       let column = 0
       let length = 0
       for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) column |= ((byte = bytes[at++]) & 0x7f) << shift

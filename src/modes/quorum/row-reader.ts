@@ -75,7 +75,7 @@ export class RowReader {
   async *byKeys(keys: readonly Uint8Array[], final = true): Pages {
     const { quorum, writes } = this.#session
     if (quorum.node.replica.ring(this.#table.replicas) === undefined) await quorum.loadRing(this.#table.replicas)
-    for (let at = 0; at < keys.length; ) {
+    for (let at = 0; at < keys.length;) {
       const wanted: Uint8Array[] = []
       let last: Uint8Array = noBytes
       for (const key of keys.length === 1 ? keys : keys.slice(at, at + knobs.quorumKeysPerRequest)) {
@@ -162,7 +162,7 @@ export class RowReader {
         yield { rows: rows.filter(({ key }) => !seen.has(keyName(key))), last }
       return
     }
-    for (const names = await this.#ownKeys(table); names.length > 0; ) {
+    for (const names = await this.#ownKeys(table); names.length > 0;) {
       const keys = names
         .splice(-knobs.maxQuorumPageRows)
         .filter((name) => !seen.has(name))
@@ -191,7 +191,7 @@ export class RowReader {
     if (head !== undefined) this.#take(head.key, head.record, undefined, rows)
     let newest = 0
     const page = slabOf(encoded)
-    for (const read = new ByteReader(encoded); !read.done; ) {
+    for (const read = new ByteReader(encoded); !read.done;) {
       // A partition's record has no live base, so it is never a plain row.
       const row = this.#ranges.length === 0 ? PlainRow.read(page, read, this.#nowMicros) : undefined
       if (row === undefined) this.#take(read.block(), read.block(), undefined, rows)

@@ -50,7 +50,7 @@ export class Publisher {
     const tx = this.#tx
     const { storage } = sink.access.descriptor
     const own = OwnWrites.open(tx.overlay, storage, rowSpan(sink.access.descriptor))
-    for (let more = own !== undefined; more; ) {
+    for (let more = own !== undefined; more;) {
       const keys: Uint8Array[] = []
       while (more && keys.length < knobs.publishWindowRows) {
         const step = own!.current()

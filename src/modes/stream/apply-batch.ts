@@ -122,7 +122,7 @@ export class ApplyBatch {
     header: TableHeader,
     floor: Vector,
   ): Promise<void> {
-    for (const reader = new StateReader(section.states, origin, header.columns); !reader.done; ) {
+    for (const reader = new StateReader(section.states, origin, header.columns); !reader.done;) {
       const flushing = this.add(merger, { state: reader.state(section.commit), floor, sender: header })
       if (flushing !== undefined) await flushing
     }

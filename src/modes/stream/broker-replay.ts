@@ -44,7 +44,7 @@ export async function replayTable(
   const lastOffset = replica.progress.offset ?? Number.POSITIVE_INFINITY
   const reader = await link.readChanges(undefined)
   try {
-    for (let offset = -1; offset < lastOffset && origins.some(isOpen); ) {
+    for (let offset = -1; offset < lastOffset && origins.some(isOpen);) {
       const next = await Promise.race([reader.next(), link.scope.sleep(idleMs).then(() => undefined)])
       if (next === undefined) return
       offset = next.offset

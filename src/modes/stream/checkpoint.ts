@@ -115,7 +115,7 @@ export async function pullTable(replica: Replica, options: PullOptions): Promise
   let first: PageResponse | undefined
   let changed = 0
   let count = 1
-  for (let after: string | undefined = ''; after !== undefined; ) {
+  for (let after: string | undefined = ''; after !== undefined;) {
     const from: string = after
     const own = await replica.read(name, (tx, table) => readOwn(tx, table, replica, toKey(from)!, count))
     if (own === undefined) return undefined
@@ -174,7 +174,7 @@ async function mergeAside(
 ): Promise<number> {
   const { clock } = replica.database.io
   let total = 0
-  for (let at = 0, count = 1; at < rows.length; ) {
+  for (let at = 0, count = 1; at < rows.length;) {
     const began = clock.monotonicMicros()
     let changed = 0
     await replica.mergeAside(async (batch) => {
@@ -243,7 +243,7 @@ function differences(
     for (const row of ranges[i].rows)
       if (end === undefined || Buffer.compare(row.key, end) <= 0) own.set(toText(row.key), row)
   const found: Difference[] = []
-  for (const reader = new StateReader(payload!, donor, header.columns); !reader.done; ) {
+  for (const reader = new StateReader(payload!, donor, header.columns); !reader.done;) {
     const [suffix, checksum, state] = [reader.block(), reader.text(), reader.state(0)]
     const text = own.size > 0 ? toText(suffix) : undefined
     const local = own.get(text)

@@ -157,7 +157,7 @@ export class Connection {
     const { replica, applier } = this.#host
     const { clock } = replica.database.io
     const reader = (this.#reader = await this.link.readChanges(replica.progress.offset))
-    for (let savedMicros = 0; ; ) {
+    for (let savedMicros = 0; ;) {
       const batch = await reader.next().catch((error: unknown) => {
         if (this.#reader === reader) throw error
       })

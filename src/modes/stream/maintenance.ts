@@ -83,7 +83,7 @@ async function forEachPage(
   selects: (entry: StoredEntry) => boolean,
   work: (batch: ApplyBatch, merger: RowMerger, keys: Uint8Array[]) => Promise<void>,
 ): Promise<void> {
-  for (let start: Uint8Array | undefined, more = true; more; ) {
+  for (let start: Uint8Array | undefined, more = true; more;) {
     const page = await replica.read(name, (tx, table) => {
       const span = table.versionSpan(space)
       return readPage(tx, { start: start ?? span.start, end: span.end }, 1024, 1024 * 1024)

@@ -137,7 +137,7 @@ export class Recovery {
       const response = await this.#link.request(origin, 'log', before, stallMs)
       if (response === undefined) continue
       const deliveries: Delivery[] = []
-      for (const reader = new ByteReader(response.payload!); !reader.done; )
+      for (const reader = new ByteReader(response.payload!); !reader.done;)
         deliveries.push({ origin, message: decodeMessage(reader.block()) })
       const trimmed = deliveries.length === 0 || classify(before, deliveries[0].message) === 'gap'
       const [gap] = await this.#during('log sync', () => this.#applier.apply(deliveries), trimmed)

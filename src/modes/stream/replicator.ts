@@ -316,7 +316,7 @@ export class Replicator implements ConnectionHost {
   async #checksums(): Promise<void> {
     const { scope, registry } = this
     const events = (): string => `${registry.changes} ${registry.peers.map(({ heartbeat }) => heartbeat?.recoveredAt)}`
-    for (let seen = events(); ; ) {
+    for (let seen = events(); ;) {
       if (await scope.until(() => events() !== seen, 1000 * (this.options.checksumSeconds ?? defaultChecksumSeconds)))
         await scope.sleep(checksumSoonMs)
       await scope.until(() => this.state === 'online')

@@ -112,7 +112,7 @@ export class StreamService implements DatabaseService, SqlStreams {
   async call<Name extends keyof Operations>(name: Name, argument: Argument<Name>): Promise<Result<Name>> {
     const { cluster, io } = this.#database
     const call = { name, argument }
-    for (const deadline = io.clock.monotonicMicros() + startupMs * 1000; io.clock.monotonicMicros() < deadline; ) {
+    for (const deadline = io.clock.monotonicMicros() + startupMs * 1000; io.clock.monotonicMicros() < deadline;) {
       const reply = this.#leads
         ? await this.#serve(call)
         : ((await cluster!.askLeader(stateKey, topic, call, callTimeoutMs)) as Reply)

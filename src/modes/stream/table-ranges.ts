@@ -60,7 +60,7 @@ export async function readRange(
   const values = await read((key) => table.rowKey(key), storageSpan(table.descriptor.storage), 4)
   while (end !== undefined && states.length > 0 && Buffer.compare(states[states.length - 1].key, end) > 0) states.pop()
   const rows: RangeRow[] = []
-  for (let s = 0, v = 0; s < states.length || v < values.length; ) {
+  for (let s = 0, v = 0; s < states.length || v < values.length;) {
     const order = s === states.length ? 1 : v === values.length ? -1 : Buffer.compare(states[s].key, values[v].key)
     const { key } = order <= 0 ? states[s] : values[v]
     rows.push(rangeRow(table, self, key, order <= 0 ? states[s++] : undefined, order >= 0 ? values[v++] : undefined))

@@ -38,7 +38,7 @@ function write(store: TransactionStore, entries: Record<string, string | undefin
 
 async function drain(subscription: FeedSubscription): Promise<KeyChange[]> {
   const all: KeyChange[] = []
-  for (let resolved = 0; ; ) {
+  for (let resolved = 0; ;) {
     const batch = await subscription.next(0)
     if (batch.changes.length === 0) return all
     assert.ok(batch.changes[0].timestamp > resolved)

@@ -58,7 +58,7 @@ function spansOf({ key, number }: LegacySpace): Span[] {
 async function copy(source: OrderedMap, target: OrderedMap): Promise<void> {
   const batch = []
   let bytes = 0
-  for (let from: Uint8Array = empty; ; ) {
+  for (let from: Uint8Array = empty; ;) {
     const page = await source.scan({ from, to: lastKey, limit: pageEntries })
     if (page.length === 0) break
     batch.push(...page)

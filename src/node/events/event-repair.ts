@@ -89,7 +89,7 @@ async function copyEvents(from: SyncStore, after: number, to: SyncStore): Promis
   while (after < end) {
     const { ids, upTo } = await from.idsAfter(after, syncIds, undefined)
     let behind: Uint8Array | undefined
-    for (let keys = ids.map(({ key }) => key); keys.length > 0; ) {
+    for (let keys = ids.map(({ key }) => key); keys.length > 0;) {
       const page = await from.records(keys, syncBytes, upTo.position, behind)
       await to.receive(from.mark().store, page.records, undefined)
       keys = keys.slice(page.taken)

@@ -46,7 +46,7 @@ export async function recoverSkippedCommits(
 async function missingWrites(engine: Engine, part: Uint8Array, timestamp: number): Promise<WriteSetBuilder> {
   const writes = new WriteSetBuilder()
   const found = engine.found()
-  for (const entry = new WriteSetReader(part); entry.next(); ) {
+  for (const entry = new WriteSetReader(part); entry.next();) {
     const key = part.subarray(entry.keyStart, entry.keyEnd)
     while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
     if (found.timestamp >= timestamp) continue

@@ -35,7 +35,7 @@ export async function copySpan(
   at: Timestamp,
   write: (entries: { key: Uint8Array; record: Uint8Array; timestamp: Timestamp }[]) => Promise<unknown>,
 ): Promise<void> {
-  for (let start = span.start, done = false; !done; ) {
+  for (let start = span.start, done = false; !done;) {
     const entries: Parameters<typeof write>[0] = []
     let bytes = 0
     done = await scanLocal({ engine, tasks: io.tasks }, { start, end: span.end }, { at }, (batch, i) => {
@@ -109,7 +109,7 @@ export class RowCopier {
   }
 
   #addWrites(range: Span, writes: Uint8Array): void {
-    for (const read = new WriteSetReader(writes); read.next(); ) {
+    for (const read = new WriteSetReader(writes); read.next();) {
       const key = writes.subarray(read.keyStart, read.keyEnd)
       if (!inSpan(range, key) || droppedStorages.includes(storageOf(key))) continue
       if (read.valueStart < 0) this.#set.delete(key)

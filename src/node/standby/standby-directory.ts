@@ -15,7 +15,7 @@ const progressMicros = 5_000_000
 export async function prepareStandby(options: StoreOptions, source: StandbySource): Promise<void> {
   const { io, encryption, engine } = options
   const directory = options.directory!
-  for (let reported = ''; ; ) {
+  for (let reported = ''; ;) {
     const names = (await io.disk.list(directory)).filter((name) => name !== 'lost+found')
     if (names.length > 0 && !names.includes(standbyMarker)) throw diverged(directory)
     if (names.includes('FORMAT') && !names.includes(restoreMarker)) return

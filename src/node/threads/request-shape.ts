@@ -21,7 +21,7 @@ const describesPortal = 0x50
 export function readShape(input: Buffer, maxBytes: number, shape: RequestShape): 'simple' | 'partial' | 'other' {
   let previous = 0
   shape.statement = undefined
-  for (let at = 0; at < input.length; ) {
+  for (let at = 0; at < input.length;) {
     if (at + headerBytes > input.length) return 'partial'
     const [type, body] = [input[at], at + headerBytes]
     const end = at + 1 + input.readInt32BE(at + 1)

@@ -174,7 +174,7 @@ export class WorkerConnection {
 
   async #drive(first: Step): Promise<void> {
     const session = this.#session!
-    for (let step = first; step !== END; ) {
+    for (let step = first; step !== END;) {
       try {
         await (step === WAIT ? session.ready() : session.rested())
         step = session.resume()

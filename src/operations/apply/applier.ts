@@ -68,7 +68,7 @@ export async function drive<T>(
 }
 
 export function* commit(session: WorkerContext): Writing {
-  for (let step: Step; (step = session.block.commit()) === WAIT; ) yield step
+  for (let step: Step; (step = session.block.commit()) === WAIT;) yield step
 }
 
 export function qualifiedName(catalog: Catalog, object: { readonly schema: number; readonly name: string }): string {
@@ -263,7 +263,7 @@ export class Applier {
     rows: readonly Values[],
     text: (values: string) => string,
   ): Writing {
-    for (let done = 0; done < rows.length; ) {
+    for (let done = 0; done < rows.length;) {
       const size = statementSizes.find(
         (n) => n <= rows.length - done && n * columns.length <= knobs.maxApplyParameters,
       )!

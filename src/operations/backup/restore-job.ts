@@ -98,7 +98,7 @@ async function* replay(
     ({ part: { storages: range } }) => !range || wanted.some((id) => id >= range[0] && id <= range[1]),
   )
   for await (const { bytes, after, until } of readSteps(repository, steps, ['snapshot', 'changes'])) {
-    for (const entry = new EntryReader(bytes); entry.next(); )
+    for (const entry = new EntryReader(bytes); entry.next();)
       if (entry.timestamp > after && entry.timestamp <= until && storages.has(storageOfKey(entry.key))) visit(entry)
     yield
   }

@@ -115,7 +115,7 @@ export class UpdateOrder {
   flush(out: Sink): void {
     if (this.#held.length === 0) return
     for (const root of this.#held)
-      for (const stack = [root]; stack.length > 0; ) {
+      for (const stack = [root]; stack.length > 0;) {
         const top = stack.at(-1)!
         const { change } = top
         if (top.state === 'waiting') top.state = 'visiting'

@@ -117,7 +117,7 @@ export class ChangeRouter {
     const { tasks } = this.#session.database.io
     probe('liveTablePolled')
     this.#polled.add(oid)
-    for (let isBack = false; !isBack; ) {
+    for (let isBack = false; !isBack;) {
       for (const watcher of this.#index.watchersOf(oid)) watcher.expire()
       ;[isBack] = await Promise.all([isTableAvailable(this.#session, oid), sleep(tasks, knobs.livePollMs)])
       if (this.#followed.get(oid) !== table) return

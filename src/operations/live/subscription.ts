@@ -77,7 +77,7 @@ export class Subscription implements Runnable {
     this.#json = undefined
     session.latestStatement.note(this.statement.text)
     try {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         // Without a lease the catalog may lack a REVOKE.
         while (database.sync?.isCurrent() === false) yield* awaited(session, database.sync.renew())
         block.nextIsolation = 'repeatable read'

@@ -216,7 +216,7 @@ export class Changes {
 
   /** A node that was just handed the leadership needs a Raft round before it serves. */
   async #askWhenLeading(node: number, change: Change): Promise<void> {
-    for (const backoff = new Backoff(5, transferMs); ; ) {
+    for (const backoff = new Backoff(5, transferMs); ;) {
       const pauseMs = backoff.next()
       await sleep(this.#host.io.tasks, pauseMs)
       try {

@@ -14,7 +14,7 @@ test('a promise lasts for as long as the leader counts on it', () => {
   const time = { micros: 1 }
   const [leader, follower] = [1, 2].map((node) => livenessOf(node, time, true))
   const ignore = () => {}
-  for (let heartbeat = leader.heartbeat(2); heartbeat !== undefined; )
+  for (let heartbeat = leader.heartbeat(2); heartbeat !== undefined;)
     heartbeat = leader.receive(2, follower.receive(1, heartbeat, ignore), ignore)
   assert.ok(leader.supportedBy(2))
   for (; leader.supportedBy(2); time.micros += 1000) assert.ok(follower.supporting(1))

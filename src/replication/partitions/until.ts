@@ -16,7 +16,7 @@ export async function until(
   ms: number,
 ): Promise<boolean> {
   const end = host.now() + ms * 1000
-  for (const backoff = new Backoff(firstPollMs, pollMs); ; ) {
+  for (const backoff = new Backoff(firstPollMs, pollMs); ;) {
     if (holds()) return true
     if (host.now() > end || replica.removed || replica.raft.role !== 'leader') return holds()
     await sleep(host.io.tasks, backoff.next())

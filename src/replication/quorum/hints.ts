@@ -81,7 +81,7 @@ export class Hints {
 
   async #drainNow(node: NodeId, deliver: boolean): Promise<void> {
     const { peers, replica, stats } = this.#context
-    for (let [start, end] = [this.#prefix(node).copy(), this.#prefix(node + 1).copy()]; ; ) {
+    for (let [start, end] = [this.#prefix(node).copy(), this.#prefix(node + 1).copy()]; ;) {
       const hints = await firstEntries(replica, { start, end }, 1024)
       if (hints.length === 0) return
       if (deliver)

@@ -136,7 +136,7 @@ export class LocalIndexes {
     const { id, replicas, table } = index
     await this.#setState(replicas, id, building)
     await this.#queue.push({ run: () => undefined, committed: () => this.#maintain([...this.#others(id), index]) })
-    for (let { start, end } = tableSpan(rowSpace, replicas, table); ; ) {
+    for (let { start, end } = tableSpan(rowSpace, replicas, table); ;) {
       if (stopped() || !this.#isWanted(id)) return
       const rows = await firstEntries(this.#store, { start, end }, 1024)
       if (rows.length === 0) break

@@ -30,7 +30,7 @@ export async function scanLocal(
 ): Promise<boolean> {
   const cursor = engine.cursor(span, at, { reverse })
   try {
-    for (let limit = Math.min(1024, expected), read = 0; ; ) {
+    for (let limit = Math.min(1024, expected), read = 0; ;) {
       const step = cursor.next(limit)
       if (step === WAIT) {
         await cursor.ready()

@@ -23,7 +23,7 @@ export class RangeStates {
   /** Reads runs of `varint length │ u8 status │ varint seal │ varint floor`. */
   static decode(bytes: Uint8Array): RangeStates {
     const states = new RangeStates()
-    for (let read = new ByteReader(bytes), start = 0; !read.done; ) {
+    for (let read = new ByteReader(bytes), start = 0; !read.done;) {
       const end = start + read.varint()
       states.status.fill(read.u8(), start, end)
       states.seal.fill(read.varint(), start, end)

@@ -138,7 +138,7 @@ export class RangeSync {
   /** Afterwards each side durably has every write in the scope that the other had before. */
   async run(table: number, scope: SyncScope): Promise<void> {
     const { start: first, end } = tableSpan(rowSpace, this.#ring.state.fork?.parent ?? this.#ring.replicas, table)
-    for (let start = first; compareKeys(start, end) < 0; ) {
+    for (let start = first; compareKeys(start, end) < 0;) {
       const own = await list(this.#context.replica, this.#ring, { ...scope, start, end }, 1)
       const chunk = { ...scope, start, end: own.end }
       start = own.keys.length > 0 && (await this.#digestsMatch(chunk, own)) ? own.end : await this.#exchange(chunk, own)
@@ -201,7 +201,7 @@ export class RangeSync {
   /** Returns the keys whose records are now equal on both sides. */
   async #pull(keys: readonly Uint8Array[]): Promise<Set<string>> {
     const equal = new Set<string>()
-    for (let left = keys; left.length > 0; ) {
+    for (let left = keys; left.length > 0;) {
       const records = readBlocks(await this.#call(operations.get, (out) => writeBlocks(out, left)))
       const merged = await this.#merge(records.map((record, i) => ({ key: left[i], record })))
       for (const [i, record] of records.entries()) if (sameBytes(record, merged[i])) equal.add(keyName(left[i]))
@@ -213,7 +213,7 @@ export class RangeSync {
   /** The peer responds with the records in which it had something more. */
   async #push(keys: readonly Uint8Array[]): Promise<void> {
     const { replica, stats } = this.#context
-    for (let left = keys; left.length > 0; ) {
+    for (let left = keys; left.length > 0;) {
       const records = await replica.get(replica.statesAt(this.#ring), left)
       const entries = records.map((record, i) => ({ key: left[i], record })).filter(({ record }) => record !== noBytes)
       for (const batch of inBatches(entries, ({ record }) => record.length, maxResponseBytes)) {

@@ -185,7 +185,7 @@ export function counterBytes(value: bigint): Uint8Array {
 export function cellOf({ cells, parts }: RowRecord, column: number): Uint8Array | null | undefined {
   const part = parts.find((p) => p.kind === cellPart && p.column === column && p.guard === undefined)
   if (part !== undefined) return assignedBy(part)
-  for (const read = new ByteReader(cells ?? noBytes); !read.done; ) {
+  for (const read = new ByteReader(cells ?? noBytes); !read.done;) {
     const [found, length] = [read.varint(), read.varint()]
     const value = length === 0 ? null : read.raw(length - 1)
     if (found === column) return value
@@ -200,7 +200,7 @@ export function assignedBy({ value }: Part): Uint8Array | null {
 /** Decodes cells, by column. */
 export function cellsIn(cells: Uint8Array): Map<number, Uint8Array | null> {
   const found = new Map<number, Uint8Array | null>()
-  for (const read = new ByteReader(cells); !read.done; ) {
+  for (const read = new ByteReader(cells); !read.done;) {
     const [column, length] = [read.varint(), read.varint()]
     found.set(column, length === 0 ? null : read.raw(length - 1))
   }

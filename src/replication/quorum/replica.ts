@@ -102,7 +102,7 @@ export class QuorumReplica implements LocalStore {
       if (kind === indexState) this.indexes.restore(entry)
       return true
     })
-    for (let { start, end } = spaceSpan(rowSpace); ; ) {
+    for (let { start, end } = spaceSpan(rowSpace); ;) {
       const [first] = await firstEntries(this, { start, end }, 1)
       if (first === undefined) return
       const table = new TableSummary(replicasOf(first.key), tableOf(first.key), false)
@@ -224,7 +224,7 @@ export class QuorumReplica implements LocalStore {
   async get(states: RangeStates, keys: readonly Uint8Array[]): Promise<Uint8Array[]> {
     const records: Uint8Array[] = []
     let found = this.#found
-    for (let bytes = 0; records.length < keys.length; ) {
+    for (let bytes = 0; records.length < keys.length;) {
       const key = keys[records.length]
       const step = states.status[rangeOf(key)] === active ? this.engine.get(key, maxTimestamp, found) : undefined
       if (step === WAIT) {

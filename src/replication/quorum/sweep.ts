@@ -27,7 +27,7 @@ export async function* batches(
   span: TableSummary['span'],
   ranges: RangeSet | undefined,
 ): AsyncGenerator<Entry[]> {
-  for (let { start, end } = span; ; ) {
+  for (let { start, end } = span; ;) {
     const entries = await firstEntries(replica, { start, end }, knobs.quorumSweepRows, ranges)
     if (entries.length === 0) return
     yield entries

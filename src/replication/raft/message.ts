@@ -86,9 +86,4 @@ export interface SnapshotOfferMessage extends Envelope {
 }
 
 export type Message =
-  | AppendMessage
-  | AppendReplyMessage
-  | VoteMessage
-  | VoteReplyMessage
-  | TimeoutNowMessage
-  | SnapshotOfferMessage
+  AppendMessage | AppendReplyMessage | VoteMessage | VoteReplyMessage | TimeoutNowMessage | SnapshotOfferMessage

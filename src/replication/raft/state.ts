@@ -106,7 +106,7 @@ export class State implements HardState {
       this.vote = 0
     }
     this.configurations = new ConfigurationHistory(applied, options.configuration)
-    for (let at = applied + 1; at <= last; ) {
+    for (let at = applied + 1; at <= last;) {
       const entries = options.log.entries(at, last + 1, MiB)
       assert(entries !== undefined && entries.length > 0, 'entries above the applied index are loaded at the start')
       for (const entry of entries) this.#adopt(entry)

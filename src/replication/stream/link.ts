@@ -151,7 +151,7 @@ export class Link {
     this.#pending.set(id, slot)
     this.scope.spawn(() => this.#send({ type: 'request', to, id, kind, body }))
     try {
-      for (let parts = -1; slot.response === undefined && parts !== this.#parts; ) {
+      for (let parts = -1; slot.response === undefined && parts !== this.#parts;) {
         parts = this.#parts
         await this.scope.until(() => slot.response !== undefined, timeoutMs)
         if (!transfers.includes(kind)) break
@@ -203,7 +203,7 @@ export class Link {
     const { clock } = this.scope.io
     const frameBytes = Math.min(topic.maxMessageBytes, maxFrameBytes[topic === this.#control ? 'control' : 'changes'])
     const frames = messages.flatMap((message) => framesOf(this.#self, this.#newId(), message, frameBytes))
-    for (let end = 0; end < frames.length; ) {
+    for (let end = 0; end < frames.length;) {
       const [first, startMicros] = [end, clock.monotonicMicros()]
       let bytes = 0
       while (end < frames.length && bytes < this.#batch.bytes) bytes += frames[end++].length

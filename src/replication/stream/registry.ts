@@ -4,14 +4,7 @@ import type { Clock } from '../../io/index.ts'
 import type { Vector } from './version-vector.ts'
 
 export type PeerState =
-  | 'offline'
-  | 'recovery'
-  | 'checkpoint sync'
-  | 'log sync'
-  | 'catch-up'
-  | 'online'
-  | 'duplicate'
-  | 'left'
+  'offline' | 'recovery' | 'checkpoint sync' | 'log sync' | 'catch-up' | 'online' | 'duplicate' | 'left'
 
 /** Deadline: a peer is live for this long after its last heartbeat. */
 export const liveMs = 5_000

@@ -65,7 +65,7 @@ function startOf(node: any): number {
 /** The operators of a chain from its first, when it is a long one: `a + b + c` is (a + b) + c. */
 function chainOf(node: A_Expr): A_Expr[] {
   const chain: A_Expr[] = []
-  for (let next: A_Expr | undefined = node; next?.kind === 'AEXPR_OP' && next.lexpr !== undefined; ) {
+  for (let next: A_Expr | undefined = node; next?.kind === 'AEXPR_OP' && next.lexpr !== undefined;) {
     chain.push(next)
     next = (next.lexpr as { A_Expr?: A_Expr }).A_Expr
   }

@@ -118,7 +118,7 @@ export async function readCatalogChanges(
   const subscription = store.feed.subscribe({ spans: [catalogSpan], after })
   const last = new Map<string, KeyChange>()
   try {
-    for (let count = 0; count < knobs.maxCatalogChangesRead; ) {
+    for (let count = 0; count < knobs.maxCatalogChangesRead;) {
       const { changes, resolved, pending } = await subscription.next(0)
       count += changes.length
       for (const change of changes)

@@ -67,7 +67,7 @@ export function isValidIndex(catalog: Catalog, index: number): boolean {
 /** The tables that a partition is a part of, the nearest first. */
 export function ancestorsOf(catalog: Catalog, table: RelationDescriptor): RelationDescriptor[] {
   const out: RelationDescriptor[] = []
-  for (let t = table; t.partitionOf !== undefined; ) {
+  for (let t = table; t.partitionOf !== undefined;) {
     t = catalog.relationOf(t.partitionOf.parent)
     out.push(t)
   }

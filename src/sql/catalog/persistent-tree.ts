@@ -80,7 +80,7 @@ export function withEntry<T>(tree: Tree<T>, key: Key, serial: number, value: T |
 }
 
 export function lastEntry<T>(tree: Tree<T>, key: Key): Entry<T> | undefined {
-  for (let node = tree; ; ) {
+  for (let node = tree; ;) {
     const at = floor(node, key, Number.POSITIVE_INFINITY)
     if (at < 0) return undefined
     const child = node.children[at]

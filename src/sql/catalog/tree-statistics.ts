@@ -133,7 +133,7 @@ function quantiles(sorted: readonly Point[]): string[] {
   const bounds: string[] = []
   let below = 0
   for (const { text, weight } of sorted)
-    for (below += weight; bounds.length < buckets && (bounds.length * total) / buckets <= below; ) bounds.push(text)
+    for (below += weight; bounds.length < buckets && (bounds.length * total) / buckets <= below;) bounds.push(text)
   return [...bounds, sorted.at(-1)!.text]
 }
 

@@ -131,7 +131,7 @@ function bucketBounds({ size, counts, value }: Groups, common: readonly number[]
   if (total < 2) return []
   const last = Math.min(buckets, total - 1)
   const bounds: Value[] = []
-  for (let group = 0, end = weights[0]; bounds.length <= last; ) {
+  for (let group = 0, end = weights[0]; bounds.length <= last;) {
     if (Math.floor((bounds.length * (total - 1)) / last) < end) bounds.push(value(group))
     else end += weights[++group]
   }

@@ -269,7 +269,7 @@ function* lockTables(session: StatementContext, node: any): Command {
     throw new DbError('no_active_sql_transaction', 'LOCK TABLE can only be used in transaction blocks')
   for (const { RangeVar: name } of node.relations as any[]) {
     // The name may mean other tables once a lock has been waited for.
-    for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
+    for (let catalog: Catalog | undefined; catalog !== session.catalog;) {
       catalog = session.catalog
       const relation = lookUpRelation(session.bindContext('', new ParameterTypes([], false)), name)
       // The grammar numbers lock modes from 1: reading takes the first, writing the third.

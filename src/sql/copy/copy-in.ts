@@ -172,7 +172,7 @@ export class CopyIn implements Portal {
   *#lockTables(): Generator<Step, void, void> {
     const session = this.#session
     let tables: RelationDescriptor[] = []
-    for (let catalog: Catalog | undefined; catalog !== session.catalog; ) {
+    for (let catalog: Catalog | undefined; catalog !== session.catalog;) {
       catalog = session.catalog
       this.#relation = this.#lookUp()
       const isAlwaysLocked = (leaf: RelationDescriptor) => !isUnderDefault(session.catalog, leaf, this.#relation)

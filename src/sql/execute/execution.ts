@@ -237,7 +237,7 @@ export function* patiently<T>(x: Execution, compute: (x: Execution) => T): Gener
 /** Values of expressions, each computed once: where one must wait, the caller waits with it. */
 export function* evaluate(x: Execution, evals: readonly (Eval | undefined)[]): Generator<Step, Value[], void> {
   const out: Value[] = new Array(evals.length)
-  for (let i = 0; i < evals.length; ) {
+  for (let i = 0; i < evals.length;) {
     try {
       for (; i < evals.length; i++) out[i] = evals[i]?.(x) ?? null
     } catch (error) {

@@ -16,7 +16,7 @@ export function* forEachPrefetched<T>(
       // A lease may move at any item.
       if (prefetcher === undefined && x.tx.run.mode === 'normal')
         (prefetcher = x.tx.prefetcher(options))?.start(items.length)
-      for (let step: Step; prefetcher !== undefined && (step = prefetcher.before(x, i)) !== ROW; ) yield step
+      for (let step: Step; prefetcher !== undefined && (step = prefetcher.before(x, i)) !== ROW;) yield step
       if (x.tick()) yield YIELD
       yield* work(items[i])
     }
@@ -29,7 +29,7 @@ export function* forEachPrefetched<T>(
 export function* drain(x: Execution, operator: Operator, most = knobs.prefetchWindowRows): DryRun {
   operator.open(x)
   try {
-    for (let rows = Math.min(most, operator.rowGoal); rows > 0; ) {
+    for (let rows = Math.min(most, operator.rowGoal); rows > 0;) {
       let step: Step
       try {
         step = operator.next(x)

@@ -48,7 +48,7 @@ function countPairs(
   passes: (type: RangeType, a: SqlRange, b: SqlRange) => boolean,
 ): number {
   let count = 0
-  for (let i = 0, j = 0; i < a.length && j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length && j < b.length;) {
     if (passes(type, a[i], b[j])) count++
     if (type.compareBounds(a[i].upper, b[j].upper) < 0) i++
     else j++

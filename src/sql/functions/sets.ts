@@ -42,7 +42,7 @@ const int8Max = 0x7fffffffffffffffn
 
 function* wideIntegers(start: Int8, stop: Int8, step: Int8 = 1): Iterable<Int8> {
   if (step === 0) throw zeroStep()
-  for (let i: Int8 = start; step > 0 ? i <= stop : i >= stop; ) {
+  for (let i: Int8 = start; step > 0 ? i <= stop : i >= stop;) {
     yield i
     i = addMicros(i, step)
     if (typeof i === 'bigint' && (i > int8Max || i < -int8Max - 1n)) return

@@ -95,7 +95,7 @@ export function* readKeys(x: Execution, span: ReturnType<typeof rowSpan>, revers
   const cursor = x.tx.cursor(span, { reverse })
   const keys: Uint8Array[] = []
   try {
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       if (!(yield* nextBatch(x, cursor))) return keys
       const { count, slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = cursor.batch
       for (let i = 0; i < count; i++) {

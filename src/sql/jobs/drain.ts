@@ -58,7 +58,7 @@ export async function drainTransactions(
     return new Set([localTransactions(database, selector), ...remote].flatMap((ids) => ids ?? []))
   }
   const backoff = new Backoff(5, 200)
-  for (let older = [...(await list())]; older.length > 0 && !isMoot(); ) {
+  for (let older = [...(await list())]; older.length > 0 && !isMoot();) {
     await job.pause(backoff.next())
     const open = await list()
     older = older.filter((id) => open.has(id))

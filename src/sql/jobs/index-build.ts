@@ -216,7 +216,7 @@ class IndexBuild {
   async #catchUp(load: SnapshotLoad, table: number): Promise<BackfillCheckpoint | undefined> {
     const done = { storages: load.storages, next: undefined, end: '', skipped: [], rows: this.#loadedRows! }
     for await (const rows of load.changedRows())
-      for (let skipped: readonly string[] = rows; skipped.length > 0; ) {
+      for (let skipped: readonly string[] = rows; skipped.length > 0;) {
         const batch = { ...done, skipped }
         const after = await jobTransaction(this.#database, this.#job, (s) => backfillBatch(s, table, this.#oid, batch))
         if (after?.storages !== load.storages) return undefined

@@ -76,7 +76,7 @@ export class SnapshotLoad {
     const { store, snapshot: after } = this.#snapshot
     const feed = store.feed.subscribe({ spans: [rowSpan(this.#table)], after })
     try {
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         const { changes, pending } = await feed.next(0)
         const keys = [...new Set(changes.map(({ key }) => keyText(key, 0, key.length)))].sort()
         while (keys.length > 0) yield keys.splice(0, knobs.backfillBatchRows)

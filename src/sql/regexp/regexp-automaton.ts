@@ -105,7 +105,7 @@ export class Automaton {
     const ends: number[] = []
     this.#now.count = 0
     this.#step++
-    for (let used = 0, at = origins[0]; used < origins.length || this.#now.count > 0; ) {
+    for (let used = 0, at = origins[0]; used < origins.length || this.#now.count > 0;) {
       if (at === origins[used]) this.#enter(this.#now, 0, origins[used++], text, at)
       if (this.#reached[this.#codes.length - 1] === this.#step) ends.push(at)
       if (at === limit || (ends.at(-1) === at && suffices?.(at))) break
@@ -131,7 +131,7 @@ export class Automaton {
     let found = false
     this.#now.count = 0
     this.#step++
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       if (!found && (at === from || !only)) this.#enter(this.#now, 0, at, text, at)
       const { states, starts, count } = this.#now
       const last = this.#codes.length - 1

@@ -142,7 +142,7 @@ export class Regexp {
 
   /** Without an automaton: asks the engine for a longer match at the same start, or a shorter one, until there is none. */
   #preferred(text: string, found: RegExpExecArray): RegExpExecArray {
-    for (let best = found; ; ) {
+    for (let best = found; ;) {
       const length = [...best[0]].length
       const isShort = this.#part.prefers === 'short'
       const better = this.#bounded(text, best.index, isShort ? 0 : length + 1, isShort ? length : text.length + 1)

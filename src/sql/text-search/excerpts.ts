@@ -171,7 +171,7 @@ export class Excerpts {
     this.#effort.spend(match.to - match.from + 1)
     const isHighlighted = (index: number): boolean => this.#tokens[index].highlighted
     const cores: Core[] = []
-    for (let next = match.from; next <= match.to; ) {
+    for (let next = match.from; next <= match.to;) {
       const from = seek(next, match.to, isHighlighted)
       const full = Math.min(match.to, this.#nthWord(from, this.#limits.maxWords))
       const isLast = match.to <= full + 1

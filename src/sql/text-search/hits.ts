@@ -26,7 +26,7 @@ export function termsOf(root: QueryNode | undefined): readonly WordNode[] {
 /** Returns how many items of an ascending list are below `bound`. */
 export function countBelow(list: ArrayLike<number>, bound: number): number {
   let low = 0
-  for (let high = list.length; low < high; ) {
+  for (let high = list.length; low < high;) {
     const middle = (low + high) >> 1
     if (list[middle] < bound) low = middle + 1
     else high = middle

@@ -133,7 +133,7 @@ export function webQuery(configuration: number, text: string, context: TypeConte
     all = all === undefined ? whole : { kind: 'and', left: all, right: whole, distance: 0 }
     open = true
   }
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const c = text[at]
     if (c === '"') {
       quotedText.lastIndex = at

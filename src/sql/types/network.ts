@@ -55,7 +55,7 @@ function parseSix(text: string, end: number): number[] | undefined {
   const bytes: number[] = []
   /** The number of bytes before "::". */
   let gap = text.startsWith('::') ? 0 : -1
-  for (let at = gap === 0 ? 2 : 0; at < end; ) {
+  for (let at = gap === 0 ? 2 : 0; at < end;) {
     const from = at
     let word = 0
     for (; at < end && at < from + 4 && text[at] !== ':' && text[at] !== '.'; at++)

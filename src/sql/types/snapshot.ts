@@ -31,7 +31,7 @@ export function parseSnapshot(text: string): IdSnapshot {
     const xmax = id()
     const open: Id[] = []
     let isValid = xmin > 0 && xmin <= xmax && (typeof xmax === 'number' || xmax < idLimit)
-    for (let last = xmin; isValid && at < text.length; ) {
+    for (let last = xmin; isValid && at < text.length;) {
       const next = id()
       isValid = next >= last && next < xmax
       if (open.length === 0 || next !== last) open.push((last = next))

@@ -121,7 +121,7 @@ export class WriteBuffer {
     const isAtomic = isLast && count === reader.count && count <= maxAtomicEntries
     const mostBytes = isAtomic ? Number.POSITIVE_INFINITY : this.#memtableBytes / 4
     const ahead = reader.copy()
-    for (const end = reader.left - count; reader.left > end; ) {
+    for (const end = reader.left - count; reader.left > end;) {
       const least = isAtomic ? end : Math.max(end, reader.left - knobs.adapterSliceEntries)
       while (ahead.left > least && ahead.at - reader.at < mostBytes) ahead.next()
       const entries = reader.left - ahead.left

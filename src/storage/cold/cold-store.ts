@@ -96,7 +96,7 @@ export class ColdStore {
 
   /** Fills `into` from `position` of an object of `size` bytes. Throws ColdStoreError or data_corrupted. */
   async read(name: string, size: number, into: Uint8Array, position: number): Promise<void> {
-    for (let done = 0; done < into.length; ) {
+    for (let done = 0; done < into.length;) {
       const within = (position + done) % chunkBytes
       const start = position + done - within
       const part = into.subarray(done, done + chunkBytes - within)

@@ -152,7 +152,7 @@ export class Run implements Slab {
       low = this.firstWithWord(key, keyStart, keyLength, low)
       if (low + 1 < count && words[low + 1] === words[low]) {
         if (this.evenKeys !== keyLength) return -1
-        for (let high = this.gallopWords(low, count, words[low] + 1) - 1; low < high; ) {
+        for (let high = this.gallopWords(low, count, words[low] + 1) - 1; low < high;) {
           const middle = (low + high) >>> 1
           if (compareAt(view, this.startOf(middle), keyLength, key, keyStart, keyLength) < 0) low = middle + 1
           else high = middle

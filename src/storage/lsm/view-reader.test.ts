@@ -49,7 +49,7 @@ async function start(t: TestContext) {
   })
   let now = 0
   async function commit(count: number): Promise<void> {
-    for (const last = now + count; now < last; ) {
+    for (const last = now + count; now < last;) {
       const numbers = Array.from({ length: keys / period }, (_, i) => i * period + ((now + 1) % period))
       write(engine, ++now, Object.fromEntries(numbers.map((n) => [keyOf(n), valueAt(n, now)])))
       Atomics.store(words, 0, now)

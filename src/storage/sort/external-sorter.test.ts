@@ -29,7 +29,7 @@ for (const [name, keyOf] of Object.entries(shapes))
     const expected = [...keys.keys()].sort((a, b) => Buffer.compare(keys[a], keys[b]))
     const tagsOf = async (merge: RunMerge, count: number) => {
       const tags: number[] = []
-      for (let step: number; tags.length < count && (step = merge.current()) !== END; ) {
+      for (let step: number; tags.length < count && (step = merge.current()) !== END;) {
         if (step === WAIT) await merge.ready()
         else if (tags.push(merge.record.tag)) merge.advance()
       }

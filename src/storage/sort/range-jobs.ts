@@ -99,7 +99,7 @@ export function partsJob(input: PartsInput, pause: Pause): RangeParts {
   const parts: SortedWrites[] = []
   if (format !== undefined && segmentBuffer.length < 2 * partBytes)
     segmentBuffer = Buffer.allocUnsafeSlow(2 * partBytes)
-  for (let i = 0; i < order.length; ) {
+  for (let i = 0; i < order.length;) {
     const low = keyAt(order[i])
     const out = format === undefined ? new WriteSetBuilder() : new TableBuilder(noFile, format, segmentBuffer)
     for (let left = target; left > 0 && i < order.length; pause())

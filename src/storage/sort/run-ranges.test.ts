@@ -51,7 +51,7 @@ test('ranges of any size yield each key once and in order, and the first run hid
       const range = await ranges.take(end, recordsOf(deleted, undefined))
       for (const { low, high, writes } of partsJob({ ...range, partBytes: 200, format }, () => {}).parts) {
         const from = found.length
-        for (const set = new WriteSetReader(writeSetOf(writes)); set.next(); )
+        for (const set = new WriteSetReader(writeSetOf(writes)); set.next();)
           found.push([256 * set.bytes[set.keyEnd - 2] + set.bytes[set.keyEnd - 1], set.bytes[set.valueStart] ?? -1])
         assert.deepEqual([Buffer.from(low), Buffer.from(high)], [keyOf(found[from][0]), keyOf(found.at(-1)![0])])
       }

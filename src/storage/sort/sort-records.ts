@@ -161,7 +161,7 @@ class RadixSort {
     }
     for (let shift = 0; shift < 32; shift += 8) if ((differences >>> shift) & 0xff) this.#distribute(start, end, shift)
     const shared = Math.min(this.#shortest, depth + 4)
-    for (let from = start; from < end; ) from = this.#addEqualWords(from, end, shared)
+    for (let from = start; from < end;) from = this.#addEqualWords(from, end, shared)
   }
 
   /** Adds some parts from `start` on, and returns the start of the next. */

@@ -124,7 +124,7 @@ export class RunCursor {
   #blockBelow(key: Uint8Array): number {
     const { blocks } = this.#run
     let low = 0
-    for (let high = blocks.length - 1; low < high; ) {
+    for (let high = blocks.length - 1; low < high;) {
       const middle = (low + high + 1) >>> 1
       if (compareKeys(blocks[middle].firstKey, key) < 0) low = middle
       else high = middle - 1
@@ -198,7 +198,7 @@ export class RunCursor {
     const { view } = this.slab
     sought.set(key)
     let low = 0
-    for (let high = this.#offsets.length; low < high; ) {
+    for (let high = this.#offsets.length; low < high;) {
       const middle = (low + high) >>> 1
       const start = this.#offsets[middle] + recordHeader
       if (compareAt(view, start, view.getUint16(start - recordHeader), sought.view, 0, key.length) < 0) low = middle + 1

@@ -88,7 +88,7 @@ export class KeyTable {
   /** Returns the first of the ascending keys that is not below this one, or `ascending`. */
   lowerBound(key: Uint8Array): number {
     let low = 0
-    for (let high = this.ascending; low < high; ) {
+    for (let high = this.ascending; low < high;) {
       const middle = (low + high) >>> 1
       if (this.compare(middle, key, 0, key.length) < 0) low = middle + 1
       else high = middle
@@ -149,7 +149,7 @@ export class KeyTable {
     const last = high < 0 ? -1 : this.compare(high, key, start, end)
     if (last <= 0) return last === 0 ? high : -1
     if (this.compare(0, key, start, end) > 0) return -1
-    for (let low = 0, at = Math.min(this.#finger, --high); low <= high; ) {
+    for (let low = 0, at = Math.min(this.#finger, --high); low <= high;) {
       const order = this.compare(at, key, start, end)
       if (order === 0) return (this.#finger = at)
       if (order < 0) low = at + 1

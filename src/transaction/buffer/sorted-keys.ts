@@ -66,7 +66,7 @@ export class SortedKeys {
     if (this.#merge === undefined) {
       const end = runs.findLastIndex((run) => run.length >= largeRun) + 1
       let first = end - 1
-      for (let length = runs[first].length; first > 0 && runs[first - 1].length <= 2 * length; )
+      for (let length = runs[first].length; first > 0 && runs[first - 1].length <= 2 * length;)
         length += runs[--first].length
       if (end - first < 2) return
       const walk = new KeyWalk(this.#keys, runs.slice(first, end), undefined, undefined, false)
@@ -138,7 +138,7 @@ function commonPrefix(keys: KeyTable, ids: Int32Array, from: number, to: number,
   for (let i = from + 1; i < to && prefix > shared; i++) {
     const { bytes, start, end } = keys.view(ids[i])
     const limit = Math.min(prefix, end - start)
-    for (prefix = shared; prefix < limit && bytes[start + prefix] === first[prefix]; ) prefix++
+    for (prefix = shared; prefix < limit && bytes[start + prefix] === first[prefix];) prefix++
   }
   return prefix
 }

@@ -153,7 +153,7 @@ async function* writeSets(
     if (pieces.set.count > 0 && (wasFull || hasMany)) yield pieces.take()
     wasFull = false
     const own = OwnWrites.open(overlay, storage)
-    for (let step: Step; own !== undefined && (step = pieces.fill(own)) !== END; ) {
+    for (let step: Step; own !== undefined && (step = pieces.fill(own)) !== END;) {
       if (step !== ROW) await (step === WAIT ? own.ready() : tasks.yield())
       else {
         wasFull ||= pieces.set.writer.length >= targetBytes

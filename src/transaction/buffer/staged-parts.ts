@@ -74,7 +74,7 @@ export async function* stagedParts(
   const account = memory.child()
   const building: Promise<SortedWrites[]>[] = []
   try {
-    for (let start: Uint8Array | undefined; (start = lower(await ranges.firstKey(), await keyOf(own))); ) {
+    for (let start: Uint8Array | undefined; (start = lower(await ranges.firstKey(), await keyOf(own)));) {
       let end = lower(ranges.endAfter(start, rangeBytes), boundaryAfter?.(start))
       const first = own && (await takeRecords(own, end, rangeBytes, pause))
       if (first !== undefined && first.length >= rangeBytes) end = lower(end, await keyOf(own))

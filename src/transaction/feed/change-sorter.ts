@@ -59,7 +59,7 @@ export class ChangeSorter {
   /** Removes the smallest changes, until they exceed `maxBytes`. */
   async take(maxBytes: number): Promise<KeyChange[]> {
     const out: KeyChange[] = []
-    for (let bytes = 0; this.head !== undefined && bytes < maxBytes; ) {
+    for (let bytes = 0; this.head !== undefined && bytes < maxBytes;) {
       out.push(this.head)
       bytes += changeBytes(this.head)
       this.#merge?.advance()

@@ -138,7 +138,7 @@ export class NodeHistory {
   async #readBuffer({ spans, after, previous }: HistoryRequest): Promise<HistoryPage | undefined> {
     const page = new PageBuilder(this.#engine, previous)
     for (const set of this.recent.between(after)) {
-      for (const entry = new WriteSetReader(set); entry.next(); ) {
+      for (const entry = new WriteSetReader(set); entry.next();) {
         if (entry.timestamp > (spanOf(entry, spans)?.at ?? 0)) continue
         if (page.bytes >= this.pageBytes) return undefined
         const key = copyOf(set, entry.keyStart, entry.keyEnd)

@@ -103,13 +103,13 @@ export class RecentWrites {
 }
 
 export function touches(set: Uint8Array, spans: readonly Span[]): boolean {
-  for (const entry = new WriteSetReader(set); entry.next(); ) if (spanOf(entry, spans) !== undefined) return true
+  for (const entry = new WriteSetReader(set); entry.next();) if (spanOf(entry, spans) !== undefined) return true
   return false
 }
 
 /** Finds the span that holds the reader's current key. The spans are disjoint and ascending. */
 export function spanOf<S extends Span>(entry: WriteSetReader, spans: readonly S[]): S | undefined {
-  for (let low = 0, high = spans.length; low < high; ) {
+  for (let low = 0, high = spans.length; low < high;) {
     const middle = (low + high) >>> 1
     const { start, end } = spans[middle]
     if (isBelow(entry, start)) high = middle

@@ -104,7 +104,7 @@ export class Subscription implements FeedSubscription {
   async #next(waitMs: number): Promise<FeedBatch> {
     this.#deadline = this.#now() + waitMs * 1000
     if (this.#sorter !== undefined) await this.#host.store.io.scheduler.pace('change feed')
-    for (let quickRounds = 0; this.#sorter?.head === undefined; ) {
+    for (let quickRounds = 0; this.#sorter?.head === undefined;) {
       const began = this.#now()
       if (quickRounds > 1) await this.#sleep(backoffMs)
       if (waitMs > 0) await this.#watch((this.#deadline - began) / 1000)

@@ -152,7 +152,7 @@ export class StreamLog {
     const subscription = this.#store.feed.subscribe({ spans: [outbox], after: this.#resolved })
     let newest = 0
     try {
-      for (let resolved = 0; resolved < now; ) {
+      for (let resolved = 0; resolved < now;) {
         const batch = await this.#scope.race(subscription.next(0))
         newest = batch.changes.findLast(({ value }) => value !== undefined)?.timestamp ?? newest
         resolved = batch.resolved
@@ -181,7 +181,7 @@ export class StreamLog {
   /** Deletes the published messages up to `applied`, and any others while the log exceeds `maxBytes`. */
   async trim(applied: Timestamp, maxBytes: number): Promise<void> {
     const upTo = Math.min(applied, this.published.timestamp)
-    for (let more = true; more && (this.#state.trimmed.timestamp < upTo || this.bytes > maxBytes); )
+    for (let more = true; more && (this.#state.trimmed.timestamp < upTo || this.bytes > maxBytes);)
       await this.#change(async (tx, { trimmed, bytes }) => {
         const page = await readPage(tx, streamSpan(streamSpaces.log, keyAfter(trimmed)), 4096, 4 * pageBytes)
         more = page.more

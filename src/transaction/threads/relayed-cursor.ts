@@ -110,7 +110,7 @@ export class RelayedCursor implements EngineCursor {
     const out = (this.#received ??= new MergedBatch())
     const slab = slabOf(bytes)
     out.reset()
-    for (const entries = new ByteReader(bytes); !entries.done; ) {
+    for (const entries = new ByteReader(bytes); !entries.done;) {
       const timestamp = entries.i64()
       const keyLength = entries.varint()
       const valueLength = entries.varint()

@@ -133,7 +133,7 @@ async function* changeEvents(
 ): AsyncGenerator<string> {
   yield streamBeginning
   const follow = views.follow(view, { after, signal })
-  for (let next = follow.next(); ; ) {
+  for (let next = follow.next(); ;) {
     const found = await waitAtMost(tasks, heartbeatMs, next)
     if (found === undefined) {
       yield ': nothing new\n\n'

@@ -48,7 +48,7 @@ function written(fill: (outbox: Outbox) => void): Buffer {
 }
 
 function cutUp(stream: Buffer, random: SimRandom, push: (chunk: Uint8Array) => void): void {
-  for (let at = 0; at < stream.length; ) {
+  for (let at = 0; at < stream.length;) {
     const end = Math.min(stream.length, at + 1 + random.below(random.chance(0.5) ? 20 : 100_000))
     push(stream.subarray(at, end))
     at = end

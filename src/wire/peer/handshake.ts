@@ -103,15 +103,7 @@ export interface Hello extends Introduction {
 
 /** Why a dialler is sent away. */
 export type RefusalReason =
-  | 'cluster'
-  | 'fenced'
-  | 'protocol'
-  | 'identity'
-  | 'history'
-  | 'duplicate'
-  | 'certificate'
-  | 'malformed'
-  | 'unavailable'
+  'cluster' | 'fenced' | 'protocol' | 'identity' | 'history' | 'duplicate' | 'certificate' | 'malformed' | 'unavailable'
 
 export class Refusal extends DbError {
   readonly reason: RefusalReason

@@ -167,7 +167,7 @@ test(`${streams} mutated streams`, async () => {
     const socket = new MemorySocket()
     accept(socket)
     try {
-      for (let at = 0; at < stream.length && !socket.ended; ) {
+      for (let at = 0; at < stream.length && !socket.ended;) {
         const size = random(3) === 0 ? stream.length : 1 + random(40)
         socket.data(stream.subarray(at, at + size))
         at += size

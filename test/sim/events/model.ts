@@ -17,7 +17,7 @@ export function signature({ position: _, value, ...rest }: StoredEvent): string 
 
 export async function contents(store: EventStore): Promise<Map<string, StoredEvent>> {
   const all = new Map<string, StoredEvent>()
-  for (let afterKey: string | undefined; ; ) {
+  for (let afterKey: string | undefined; ;) {
     const page = await store.range({ limit: 1_000_000, afterKey })
     for (const event of page.events) all.set(event.key, event)
     if (page.afterKey === undefined) return all
@@ -28,7 +28,7 @@ export async function contents(store: EventStore): Promise<Map<string, StoredEve
 /** What came for a key beside what stands, by key and in order; what a store refused itself is left out. */
 export async function conflicts(store: EventStore): Promise<Map<string, string[]>> {
   const all = new Map<string, string[]>()
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await store.conflicts(1_000_000, after)
     for (const { key, other } of page.conflicts) {
       if (other.sequence > 0) all.set(key, [...(all.get(key) ?? []), signature(other)])

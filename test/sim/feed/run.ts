@@ -117,7 +117,7 @@ async function finish(store: TransactionStore, span: Span, replay: Replay): Prom
   const subscription = store.feed.subscribe({ spans: [span], after: replay.resolved, previous: true })
   replay.restart()
   try {
-    for (const end = await store.feed.now(); replay.resolved < end; ) replay.add(await subscription.next(0))
+    for (const end = await store.feed.now(); replay.resolved < end;) replay.add(await subscription.next(0))
     await replay.compare(store, span)
   } catch (error) {
     if (!(error instanceof DbError) || error.code !== 'snapshot_too_old') throw error

@@ -17,7 +17,7 @@ after(() => rmSync(outputPath, { force: true }))
 function callAll(pattern: string, planted = ''): { failures: string[]; calls: number } {
   const failures: string[] = []
   let calls = 0
-  for (let first = 0; ; ) {
+  for (let first = 0; ;) {
     const args = [
       '--max-old-space-size=512',
       join(import.meta.dirname, 'call-all.ts'),

@@ -142,7 +142,7 @@ async function play(server: string | SimCluster, run: Run): Promise<string> {
   const running = () => sessions.filter((session) => session.running !== undefined)
   /** Until every session is idle or waits for another one: who ends may be whom others wait for. */
   const settle = async () => {
-    for (let before = 0; before !== running().length; ) {
+    for (let before = 0; before !== running().length;) {
       before = running().length
       await (cluster === undefined ? look() : letTimePass(cluster))
     }

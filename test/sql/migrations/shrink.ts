@@ -6,7 +6,7 @@ export async function shrink<Step>(
   fails: (candidate: readonly Step[]) => Promise<boolean>,
 ): Promise<readonly Step[]> {
   let kept = steps
-  for (let size = Math.ceil(kept.length / 4); size > 0; ) {
+  for (let size = Math.ceil(kept.length / 4); size > 0;) {
     const before = kept.length
     // Later steps depend on earlier ones, so they are removed first.
     for (let end = kept.length; end > 0; end -= size) {

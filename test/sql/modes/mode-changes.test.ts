@@ -209,7 +209,7 @@ test('a live query follows its table through the modes, and ends where it cannot
   for (const [i, mode] of ['consensus', 'local', 'consensus', 'stream', 'consensus'].entries()) {
     await db.query(change(mode))
     await db.query(`insert into t values (${i})`)
-    for (let n = i; n <= i; ) assert.ok((n = (await live.next()).value.rows[0].n) >= i)
+    for (let n = i; n <= i;) assert.ok((n = (await live.next()).value.rows[0].n) >= i)
   }
   await db.query(change('quorum'))
   await assert.rejects(

@@ -29,7 +29,7 @@ async function sources(): Promise<{ sources: Source[]; marks: Mark[] }> {
 
 async function readAll(history: History, limit: number): Promise<Item[]> {
   const out: Item[] = []
-  for (let next: Mark | undefined = firstMark; next !== undefined; ) {
+  for (let next: Mark | undefined = firstMark; next !== undefined;) {
     const page = await history(next, limit)
     const bytes = page.items.reduce((sum, { event }) => sum + event.bytes.length, 0)
     // Of each stream that reads a store the page has the store's events.

@@ -44,7 +44,7 @@ export function json(value: unknown, atMs?: number, key?: string) {
 
 export async function allEvents(store: SyncStore): Promise<StoredEvent[]> {
   const out: StoredEvent[] = []
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const { events, next } = await store.changes(after, 500)
     if (events.length === 0) return out
     out.push(...events)

@@ -326,7 +326,7 @@ class StoredViews implements Views {
     if (asOf === undefined) return space.entries({ from, behind, limit })
     const { builder, positions, upTo } = await this.#point(view, asOf)
     const out: { key: string; value: unknown }[] = []
-    for (let last = behind; out.length < limit; ) {
+    for (let last = behind; out.length < limit;) {
       const found = await builder.space.entries({ from, behind: last, limit })
       for (const { key } of found) {
         const answer = await view.guarded(() => builder.asOf(key, positions, upTo))

@@ -85,7 +85,7 @@ async function openTopic(
   tls: TlsFiles | undefined,
 ): Promise<DriverTopic> {
   const deadline = monotonicMs() + scope.url.timeoutMs
-  for (let created = false; ; ) {
+  for (let created = false; ;) {
     const attempt = scope.child()
     try {
       const leader = await findLeader(admin, name, scope)

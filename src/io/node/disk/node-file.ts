@@ -107,7 +107,7 @@ export class NodeFile implements File {
 
   writeBlocking(from: Uint8Array, position: number): void {
     try {
-      for (let at = 0; at < from.length; ) at += fs.writeSync(this.#fd, from, at, from.length - at, position + at)
+      for (let at = 0; at < from.length;) at += fs.writeSync(this.#fd, from, at, from.length - at, position + at)
     } catch (error) {
       throw systemError(error, `write ${this.path}`)
     }

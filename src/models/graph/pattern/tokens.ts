@@ -65,7 +65,7 @@ export class Tokens {
   constructor(source: string) {
     if (source.length > maxCharacters) throw tooComplex(`is longer than ${maxCharacters} characters`)
     this.#source = source
-    for (let at = 0; at < source.length; ) {
+    for (let at = 0; at < source.length;) {
       blank.lastIndex = at
       if (blank.test(source)) at = blank.lastIndex
       else at = this.#tokens[this.#tokens.push(tokenAt(source, at)) - 1].end

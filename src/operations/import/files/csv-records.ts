@@ -80,7 +80,7 @@ export class CsvSplitter {
         if (close < 0 && last) throw badFile(this.#file, this.#line, 'a quoted value does not end', quoteHint)
         if (close < 0) return -1
         cells.push(text.slice(at + 1, close).replaceAll(quote + quote, quote))
-        for (at = close + 1; text[at] === ' ' && delimiter !== ' '; ) at++
+        for (at = close + 1; text[at] === ' ' && delimiter !== ' ';) at++
         if (at < text.length && !`${delimiter}\r\n`.includes(text[at]))
           throw badFile(this.#file, this.#line, 'text follows the closing quote of a value', quoteHint)
       } else {

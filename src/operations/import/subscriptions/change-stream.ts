@@ -48,7 +48,7 @@ export async function* slotStream<Message>(
   const confirm = (): void => publisher.send(statusUpdate(parseLsn(stored()), clock.wallMicros() - microsTo2000))
   const timer = repeat(tasks, knobs.subscriptionStatusMs, confirm)
   try {
-    for (confirm(); ; ) {
+    for (confirm(); ;) {
       const messages: Message[] = []
       const reading = publisher.readCopy((buffer, start, end) => {
         const message = decode(buffer.subarray(start, end))

@@ -216,7 +216,7 @@ export class ChangeWriter {
     const types = columns.map((column) => session.types.types.type(column.type))
     const rows = [...run.rows.values()]
     let changed = 0
-    for (let done = 0; done < rows.length; ) {
+    for (let done = 0; done < rows.length;) {
       const fits = (n: number): boolean =>
         n <= rows.length - done && n * columns.length <= knobs.maxApplyParameters && columns.length > 0
       const size = statementSizes.find(fits) ?? 1

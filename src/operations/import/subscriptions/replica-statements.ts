@@ -87,7 +87,7 @@ export class ReplicaStatements {
           else yield step
       }
       try {
-        for (let chunk: Uint8Array | undefined; (chunk = yield* awaited(session, next())) !== undefined; )
+        for (let chunk: Uint8Array | undefined; (chunk = yield* awaited(session, next())) !== undefined;)
           yield* finish(() => portal.copyIn(nothing), portal.copyIn(chunk))
         yield* finish(() => portal.copyDone())
         yield* finish(() => portal.run(noRows))
@@ -100,7 +100,7 @@ export class ReplicaStatements {
   /** Each byte is the line ending of a row without columns. */
   *#insertEmpty(table: RelationDescriptor, next: () => Promise<Uint8Array | undefined>): Writing {
     const text = `insert into ${qualifiedName(this.session.catalog, table)} default values`
-    for (let chunk: Uint8Array | undefined; (chunk = yield* awaited(this.session, next())) !== undefined; )
+    for (let chunk: Uint8Array | undefined; (chunk = yield* awaited(this.session, next())) !== undefined;)
       for (const _ of chunk) yield* this.query(table, text, [], () => [])
   }
 
@@ -184,7 +184,7 @@ export class ReplicaStatements {
     deferred.setMode(0, true)
     try {
       const result = yield* asOwner(this.session, table.owner, work)
-      for (const { entries } = deferred.mark; this.#checkOwners.length < entries; ) this.#checkOwners.push(table.owner)
+      for (const { entries } = deferred.mark; this.#checkOwners.length < entries;) this.#checkOwners.push(table.owner)
       return result
     } catch (cause) {
       if (!(cause instanceof DbError) || cause.retryable) throw cause

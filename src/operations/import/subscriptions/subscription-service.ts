@@ -82,7 +82,7 @@ export class SubscriptionService implements DatabaseService {
 
   async #run(job: Job, guard: SourceGuard): Promise<void> {
     let stoppedBy: Subscription['error']
-    for (let isWaiting = false; ; ) {
+    for (let isWaiting = false; ;) {
       const subscription = await this.#read(job)
       stoppedBy = subscription?.enabled ? undefined : subscription?.error
       if (subscription === undefined) return

@@ -88,8 +88,7 @@ export class TableCopy {
       return chunk
     }
     if (local.record.copy === undefined) {
-      for (let chunk: Uint8Array | undefined; bytes < knobs.wholeCopyBytes && (chunk = await read()); )
-        ahead.push(chunk)
+      for (let chunk: Uint8Array | undefined; bytes < knobs.wholeCopyBytes && (chunk = await read());) ahead.push(chunk)
       if (isLoaded || !(await this.#beginPieces())) return this.#write(async () => ahead.shift() ?? read())
     }
     for (let saved = 0; !isLoaded; [saved, bytes] = [scan.rows, 0]) {

@@ -135,7 +135,7 @@ export class RouteDirectory {
   /** Looks up the routes that this node lacks for the spans. Some may stay unknown. */
   async cover(spans: readonly Span[]): Promise<void> {
     const { router } = this.#host
-    for (let gaps = spans; !router.isComplete; ) {
+    for (let gaps = spans; !router.isComplete;) {
       gaps = gaps.flatMap((span) => uncovered(router, span))
       if (gaps.length === 0) return
       probe('routeDirectoryLookup')

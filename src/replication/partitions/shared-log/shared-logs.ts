@@ -266,7 +266,7 @@ export class SharedLogs {
       const handback = await this.#service.fetchHandback(replica)
       if (replica.state.attachment === attachment) await this.#log(replica, { step: 'detach', ...handback })
     }
-    for (const backoff = new Backoff(2, watchMs); replica.leads && isPending() && !this.task.stopped; )
+    for (const backoff = new Backoff(2, watchMs); replica.leads && isPending() && !this.task.stopped;)
       if (!(await this.#attempt(tryOnce())) || isPending()) await sleep(this.#host.io.tasks, backoff.next())
     this.#links.delete(replica)
   }

@@ -167,7 +167,7 @@ function* vacate(session: DdlContext, { oid, name }: DatabaseDescriptor, force: 
   const { cluster, io } = session.database
   const deadline = io.clock.monotonicMicros() + leaveMs * 1000
   let request: UsersRequest = { database: oid, ending: [] }
-  for (const backoff = new Backoff(1, 100); ; ) {
+  for (const backoff = new Backoff(1, 100); ;) {
     const answers = cluster && (yield* awaited(session, cluster.broadcast(usersTopic, request)))
     const roles = [session.database.users(request), ...(answers?.values() ?? [])].flatMap((of) => of ?? []) as number[]
     if (roles.length === 0) return

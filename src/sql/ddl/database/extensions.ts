@@ -85,7 +85,7 @@ function* runScript(session: DdlContext, script: string): Generator<Step, void, 
     const { statementCache } = session
     const portal = statementCache.bind(statementCache.prepare(text, parse(text)[0], []), [], false)
     try {
-      for (let step: Step; (step = portal.run({ row: () => true, copyOut: () => true }, 0)) !== END; ) {
+      for (let step: Step; (step = portal.run({ row: () => true, copyOut: () => true }, 0)) !== END;) {
         if (step === WAIT) yield* awaited(session, portal.ready())
         else yield step
       }

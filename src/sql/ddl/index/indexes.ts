@@ -294,7 +294,7 @@ export function* forEachRow(
       decoder.read(values, slabs[slab[i]], valueStart[i])
       const key = copyOf(slabs[slab[i]].bytes, keyStart[i], keyEnd[i])
       let wait: ReturnType<typeof each>
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         try {
           wait = each(key, values)
           isDone = true

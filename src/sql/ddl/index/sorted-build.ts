@@ -78,7 +78,7 @@ export class SortedBuild implements EntrySink {
 
   /** Adds the entries of a batch of rows to an index on plain columns, without copying the rows' keys. */
   *addBatch(batch: EntryBatch, source: Source, progress: Progress): Steps<boolean> {
-    for (let from = 0; from < batch.count; ) {
+    for (let from = 0; from < batch.count;) {
       // A row may have thousands of terms.
       const to = this.#terms === undefined ? batch.count : Math.min(batch.count, from + 64)
       if (this.#terms === undefined) this.#addEntries(batch, source)

@@ -93,7 +93,7 @@ export class DistinctValues {
     x.blocker = deferred
     if (deferred.waiting) return WAIT
     const registers = this.#call.spilled.map(({ register }) => register)
-    for (const replay = (this.#replay ??= this.#open(deferred, registers)); ; ) {
+    for (const replay = (this.#replay ??= this.#open(deferred, registers)); ;) {
       const step = replay.nextBatch(x)
       if (step === END) this.release()
       if (step !== ROW) return step

@@ -223,7 +223,7 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
           item = 0
           prefetcher.start(window.length)
         }
-        for (let step: Step; (step = prefetcher.before(x, item)) !== ROW; ) yield step
+        for (let step: Step; (step = prefetcher.before(x, item)) !== ROW;) yield step
         item++
       } else if (item === window.length) prefetcher?.finish()
       queue[i] = undefined

@@ -186,7 +186,7 @@ function* checkRemaining(x: Execution, child: RelationDescriptor, c: Constraint,
   if (wanted === undefined) return
   const scan = new ChildScan(x, x.session.tables.access(x.session.catalog, now), c.columns, wanted)
   try {
-    for (let rows: Uint8Array[]; (rows = yield* scan.take(1)).length > 0; )
+    for (let rows: Uint8Array[]; (rows = yield* scan.take(1)).length > 0;)
       if (yield* scan.stillHas(rows[0])) throw noParent(x, child, c, key)
   } finally {
     scan.close()
@@ -529,11 +529,11 @@ function* eachChild(
     if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
     yield* applyAction(x, table, writer!, key, ref, action, values, writerOf)
   }
-  for (let known = -1; vanished.size > known; ) {
+  for (let known = -1; vanished.size > known;) {
     scan = new ChildScan(x, table, constraint.columns, wanted, { latest: known < 0 || 'again', keepsDeleted: !refuses })
     known = vanished.size
     try {
-      for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : knobs.prefetchWindowRows)).length > 0; ) {
+      for (let keys: Uint8Array[]; (keys = yield* scan.take(refuses ? 1 : knobs.prefetchWindowRows)).length > 0;) {
         // Another parent row with the key may have come in its place.
         if (action === 'a' && (yield* parentStillThere(x, parent, constraint, oldKey))) return
         yield* forEachPrefetched(x, keys, visit)

@@ -243,7 +243,7 @@ export class KeyBatch {
     const lookup = new MergeLookup(x, keys)
     const most = SortedCascade.maxRows(x, table)
     try {
-      for (let step: Step; (step = lookup.next(x)) !== END; ) {
+      for (let step: Step; (step = lookup.next(x)) !== END;) {
         if (step !== ROW) {
           yield step
           const backlog = rows.backlog ?? entries?.backlog
@@ -299,7 +299,7 @@ export class KeyBatch {
   *#allExist(rows: ExternalSorter): Writing<boolean> {
     const lookup = new MergeLookup(this.#x, rows)
     try {
-      for (let step: Step; !lookup.hasMisses && (step = lookup.next(this.#x)) !== END; ) if (step !== ROW) yield step
+      for (let step: Step; !lookup.hasMisses && (step = lookup.next(this.#x)) !== END;) if (step !== ROW) yield step
     } finally {
       lookup.close()
     }

@@ -115,7 +115,7 @@ export function* hasOrphan(
   const type = rangeTypeOf(table.types[period])
   const scan = new ChildScan(x, table, columns.slice(0, -1), key.slice(0, -1))
   try {
-    for (let rows: Uint8Array[]; (rows = yield* scan.take(1)).length > 0; ) {
+    for (let rows: Uint8Array[]; (rows = yield* scan.take(1)).length > 0;) {
       if (!(yield* scan.stillHas(rows[0]))) continue
       const own = (yield* readFoundRow(x.tx, x, table, rows[0]))[period]
       if (own !== null && overlap(type, own, key.at(-1)) && !(yield* hasParent(key.with(-1, own)))) return true

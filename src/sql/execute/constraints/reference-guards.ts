@@ -43,7 +43,7 @@ export function* holdParent(
   let exists: boolean | undefined
   const read = x.session.owner.interruptible(existsNow(tx.store, row, x.session.owner.id), false)
   const ended = read.catch(() => false).then((found) => void (exists = found))
-  for (x.blocker = { ready: () => ended }; exists === undefined; ) yield WAIT
+  for (x.blocker = { ready: () => ended }; exists === undefined;) yield WAIT
   return exists
 }
 

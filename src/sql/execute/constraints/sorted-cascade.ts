@@ -69,7 +69,7 @@ export class SortedCascade {
     const lookup = new MergeLookup(x, rows)
     let count = 0
     try {
-      for (let step: Step; (step = lookup.next(x)) !== END; ) {
+      for (let step: Step; (step = lookup.next(x)) !== END;) {
         if (step !== ROW) {
           yield step
           continue

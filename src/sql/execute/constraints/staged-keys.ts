@@ -22,7 +22,7 @@ export function* findRepeatedRow(x: Execution, access: TableAccess): Writing<Rep
   const mayRepeat = staged?.hasStatement(x.tx.statement) === true && !staged.isAscending
   const scan = mayRepeat ? staged.scan(rowSpan(access.descriptor), Number.POSITIVE_INFINITY, false) : undefined
   let last: Slab | undefined
-  for (let lastStart = 0, lastLength = 0; scan !== undefined; ) {
+  for (let lastStart = 0, lastLength = 0; scan !== undefined;) {
     if (x.tick()) yield YIELD
     const step = scan.current()
     if (step === END) break

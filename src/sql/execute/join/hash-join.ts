@@ -345,7 +345,7 @@ export class HashJoin extends Join {
         count += (matches[i] >>> 31) ^ flip
       }
     else
-      for (const most = Math.min(batchCapacity, Math.max(end, x.pace)); i < end && count < most; ) {
+      for (const most = Math.min(batchCapacity, Math.max(end, x.pace)); i < end && count < most;) {
         const match = matches[i]
         if (match >= 0 || keepsLeft) {
           rows[count] = i

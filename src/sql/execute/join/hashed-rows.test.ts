@@ -45,7 +45,7 @@ for (const [name, [oid, draw]] of Object.entries(kinds))
         if (random.chance(0.5)) keys.unbox(arena)
         return keys
       }
-      for (let n = 0; n < 5000; ) {
+      for (let n = 0; n < 5000;) {
         const keys = keysOf(1 + random.below(300))
         const rows = keys.boxed().map((key) => {
           const row = `row ${n++}`

@@ -226,7 +226,7 @@ export class NestedLoop extends Join {
     return this.leftRows >= this.leftLimit || this.rightWork > this.workLimit
   }
   next(x: Execution): Step {
-    for (const { session } = x; ; ) {
+    for (const { session } = x; ;) {
       if (!this.isInRow) {
         const taken = this.isBeyondLimit ? this.beyondLimit(x) : undefined
         if (taken !== undefined) return taken

@@ -25,7 +25,7 @@ export class PeekingReader extends BatchReader {
    * @param registers those that are read of the rows
    */
   peek(x: Execution, registers: readonly number[], rows: number, work: number): Step {
-    for (let isEnough = false; !isEnough; ) {
+    for (let isEnough = false; !isEnough;) {
       const before = x.session.work
       let step: Step
       try {

@@ -96,7 +96,7 @@ export class Filter extends OneInput {
     return this.condition.tests !== undefined && this.input.hasBatches
   }
   override nextBatch(x: Execution): Step {
-    for (const { input } = this; ; ) {
+    for (const { input } = this; ;) {
       const step = input.nextBatch(x)
       if (step !== ROW) return step
       this.batch = filter(x, input.batch!, this.condition.tests!)

@@ -114,7 +114,7 @@ export class SortRuns extends BatchOperator {
     const [slabs, starts]: [Slab[], Int32Array] = [[], arena.integers()]
     const most = batchRows(x, this.rowGoal, this.#returned)
     let step: Step = ROW
-    for (let bytes = 0; slabs.length < most && bytes < knobs.maxBatchValueBytes && (step = merge.current()) === ROW; ) {
+    for (let bytes = 0; slabs.length < most && bytes < knobs.maxBatchValueBytes && (step = merge.current()) === ROW;) {
       const { slab, keyEnd, valueEnd } = merge.record
       starts[slabs.push(slab) - 1] = keyEnd
       bytes += valueEnd - keyEnd

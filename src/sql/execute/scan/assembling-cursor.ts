@@ -7,7 +7,7 @@ import type { LargeValueReader, Waiter } from '../large-values.ts'
 
 export function anyOutOfLine({ count, slabs, slab, valueStart }: EntryBatch): boolean {
   if (slabs.every(({ columns }) => columns !== undefined)) return false
-  for (let i = 0; i < count; ) {
+  for (let i = 0; i < count;) {
     const number = slab[i]
     const { bytes, columns } = slabs[number]
     if (columns === undefined) {

@@ -59,7 +59,7 @@ export class DenseFetch {
    * @param left the keys from this one on
    */
   find(x: Execution, out: MergedBatch, start: number, length: number, left: number, acceptsColumns: boolean): Step {
-    for (const { cursor } = this; ; ) {
+    for (const { cursor } = this; ;) {
       for (; this.#at < this.#count; this.#at++) {
         const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, timestamps } = cursor.batch
         const i = this.#at

@@ -154,7 +154,7 @@ export class IndexScan extends BatchedScan {
     if (this.#spans === undefined) this.#bind(x)
     if (this.selects) return this.nextSelected(x)
     const { filter, filterSuspends, unique } = this.options
-    for (const isPointwise = unique && !this.hasBatches; ; ) {
+    for (const isPointwise = unique && !this.hasBatches; ;) {
       if (!this.held) {
         if (!isPointwise && this.at >= this.count) {
           const step = this.refill(x)
@@ -198,7 +198,7 @@ export class IndexScan extends BatchedScan {
 
   /** One look-up a span, without a cursor. */
   #nextUnique(x: Execution): Step {
-    for (const spans = this.#spans!; ; ) {
+    for (const spans = this.#spans!; ;) {
       if (this.#pending === undefined) {
         if (this.#span >= spans.length) return END
         if (x.tx.isRemote('read') && this.#prefetchUnique(x, spans) === WAIT) return WAIT

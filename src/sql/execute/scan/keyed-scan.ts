@@ -76,7 +76,7 @@ export class KeyedScan extends FetchingScan {
   }
 
   #nextRow(x: Execution): Step {
-    for (const fetch = this.#fetch!; ; ) {
+    for (const fetch = this.#fetch!; ;) {
       if (this.#at < fetch.batch.count) return x.tick() ? YIELD : this.#load(x, fetch.batch)
       const filled = this.#filling ? this.#fill(x) : ROW
       if (filled !== ROW) return filled

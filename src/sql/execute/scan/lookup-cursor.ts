@@ -195,7 +195,7 @@ export class LookupCursor extends SpanCursor {
   /** Returns ROW once the list and the batch have `size` rows. */
   #collectKeys(limit: number, size: number): Step {
     const fetch = this.#fetch!
-    for (let room: number; (room = size - fetch.count - fetch.batch.count) > 0 && !fetch.isFull; ) {
+    for (let room: number; (room = size - fetch.count - fetch.batch.count) > 0 && !fetch.isFull;) {
       const step = this.scan.options.unique ? this.#addKey() : this.#addEntries(limit, room)
       if (step !== ROW) return step
     }

@@ -61,7 +61,7 @@ export class MergingCursor implements Omit<EngineCursor, 'seek'> {
   #insert(head: Head): void {
     const heads = this.#heads
     let low = 0
-    for (let high = heads.length; low < high; ) {
+    for (let high = heads.length; low < high;) {
       const middle = (low + high) >>> 1
       if (this.#direction * compare(heads[middle], head) > 0) low = middle + 1
       else high = middle

@@ -61,7 +61,7 @@ export class KeyCodes {
       const [hashes, trimmed] = [arena.integers(), isPadded ? arena.integers() : ends]
       for (let i = 0; i < count; i++) {
         if (isPadded)
-          for (trimmed[i] = ends[i]; trimmed[i] > starts[i] && slabs[i].bytes[trimmed[i] - 1] === 0x20; ) trimmed[i]--
+          for (trimmed[i] = ends[i]; trimmed[i] > starts[i] && slabs[i].bytes[trimmed[i] - 1] === 0x20;) trimmed[i]--
         hashes[i] = hashOf(slabs[i], starts[i], trimmed[i])
       }
       strings.prefetch(hashes, count)

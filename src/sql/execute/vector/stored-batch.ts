@@ -81,10 +81,10 @@ export class StoredBatch extends Batch {
     const { slabs, slab, valueStart, isSequential } = this.#source.entries
     const isDense = rows[count - 1] - rows[0] === count - 1 && this.#isDistinct
     this.#places = isDense ? valueStart.subarray(rows[0]) : takeIntegers(valueStart, rows, count, this.arena)
-    for (let i = 0; i < count; ) {
+    for (let i = 0; i < count;) {
       const current = slab[rows[i]]
       const isLong = isSequential && i + 2 < count && slab[rows[i + 2]] === current
-      for (let high = isLong ? count : 0; i + 1 < high; ) {
+      for (let high = isLong ? count : 0; i + 1 < high;) {
         const middle = (i + high) >>> 1
         if (slab[rows[middle]] === current) i = middle
         else high = middle
@@ -120,7 +120,7 @@ export class StoredBatch extends Batch {
       const to = this.#ends[s]
       if (slab.columns === undefined) {
         const vector = (tuples ??= numberVector('number', arena.numbers(), undefined, this.count, scale))
-        for (let i = from; i < to; )
+        for (let i = from; i < to;)
           if ((i = tupleNumbers(access, column, slab, places, i, to, vector, arena)) < 0) return undefined
         for (let i = from; i < to; i++)
           if (vector.numbers[i] >= low && vector.numbers[i] <= high && !vector.nulls?.[i]) kept[count++] = rows[i]
@@ -162,7 +162,7 @@ export class StoredBatch extends Batch {
       const slab = this.#slabs[s]
       const to = this.#ends[s]
       if (slab.columns === undefined) {
-        for (let i = from; i < to; ) {
+        for (let i = from; i < to;) {
           i = tupleNumbers(access, column, slab, places, i, to, out, arena)
           if (i < 0) return undefined
         }
@@ -377,7 +377,7 @@ function tupleStrings(
 ): boolean {
   const { bytes, view } = slab
   const { slabs, starts, ends } = entries.bytes!
-  for (let i = from, entry = first; i < to; ) {
+  for (let i = from, entry = first; i < to;) {
     const id = view.getUint16(tuples[i])
     const layout = access.layout(id & layoutMask)
     const position = access.positionsOf[layout.id][column - 1]

@@ -98,7 +98,7 @@ function zonedBucket(width: Interval, value: Micros, name: string): Micros {
   const wasReached = earlier > offset && bucket(width, addMicros(value, earlier)) > start
   if (!wasReached && offsetAt(instant) === earlier) return firstOccurrence(instant)
   // The clock changed near a start. A binary search finds the last instant before the change.
-  for (let span = Number(addMicros(value, negateMicros(low))); span > 1; ) {
+  for (let span = Number(addMicros(value, negateMicros(low))); span > 1;) {
     const half = Math.floor(span / 2)
     const isBefore = offsetAt(addMicros(low, half)) !== offset
     if (isBefore) low = addMicros(low, half)

@@ -26,7 +26,7 @@ const compare = (a: Hstore, b: Hstore): number => builtinType(hstoreOid).compare
 export function concatenated(a: Hstore, b: Hstore): Hstore {
   const keys: string[] = []
   const values: (string | null)[] = []
-  for (let i = 0, j = 0; i < a.keys.length || j < b.keys.length; ) {
+  for (let i = 0, j = 0; i < a.keys.length || j < b.keys.length;) {
     const order = j === b.keys.length ? -1 : i === a.keys.length ? 1 : compareKeys(a.keys[i], b.keys[j])
     keys.push(order < 0 ? a.keys[i] : b.keys[j])
     values.push(order < 0 ? a.values[i] : b.values[j++])

@@ -19,7 +19,7 @@ function merged(a: JsonObject, b: JsonObject): JsonObject {
   const values: Jsonb[] = []
   const left = a.keys
   const right = b.keys
-  for (let i = 0, j = 0; i < left.length || j < right.length; ) {
+  for (let i = 0, j = 0; i < left.length || j < right.length;) {
     const order = i === left.length ? 1 : j === right.length ? -1 : compareKeys(left[i], right[j])
     keys.push(order < 0 ? left[i] : right[j])
     values.push(order < 0 ? a.values[i] : b.values[j++])

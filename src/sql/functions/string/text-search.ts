@@ -139,7 +139,7 @@ function concatenate(a: TsVector, b: TsVector): TsVector {
   for (const own of a.places) for (const p of own ?? []) last = Math.max(last, positionOf(p))
   const words: string[] = []
   const places: (Places | undefined)[] = []
-  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
     const order = j === b.length ? -1 : i === a.length ? 1 : compareText(a.words[i], b.words[j])
     words.push(order <= 0 ? a.words[i] : b.words[j])
     const own = order <= 0 ? a.places[i++] : undefined

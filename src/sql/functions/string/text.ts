@@ -115,7 +115,7 @@ function reverse(text: string): string {
     return takeText(out)
   }
   const out = new TextBuilder()
-  for (let end = text.length; end > 0; ) {
+  for (let end = text.length; end > 0;) {
     const start = end - (end > 1 && text.codePointAt(end - 2)! > 0xffff ? 2 : 1)
     out.add(text.slice(start, end))
     end = start

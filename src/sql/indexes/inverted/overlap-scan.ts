@@ -72,7 +72,7 @@ export class OverlapCounts {
     for (let i = 0; i < count; i++) {
       if (!inLists) this.#add(slabs[slab[i]], valueStart[i], valueEnd[i], adds)
       else
-        for (chunk.open(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]); chunk.next(); )
+        for (chunk.open(slabs[slab[i]].bytes, valueStart[i], valueEnd[i]); chunk.next();)
           this.#add(chunk.slab, 0, chunk.end, adds)
     }
     const added = this.keys.count * rowBytes - this.#memory

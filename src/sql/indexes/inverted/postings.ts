@@ -244,7 +244,7 @@ export class PrefixPostings extends Postings {
       const slab = batch.slabs[batch.slab[i]]
       if (chunk === undefined) add(slab.bytes, batch.valueStart[i], batch.valueEnd[i])
       else
-        for (chunk.open(slab.bytes, batch.valueStart[i], batch.valueEnd[i]); chunk.next(); )
+        for (chunk.open(slab.bytes, batch.valueStart[i], batch.valueEnd[i]); chunk.next();)
           add(chunk.bytes, 0, chunk.end)
     }
     this.#memory += bytes

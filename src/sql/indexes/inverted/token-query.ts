@@ -84,7 +84,7 @@ export function textSearch(node: QueryNode, column: number, inPhrase = false): T
 /** Flattens a chain of one operator. */
 function operandsOf(root: QueryNode): QueryNode[] {
   const operands: QueryNode[] = []
-  for (const open = [root]; open.length > 0; ) {
+  for (const open = [root]; open.length > 0;) {
     const node = open.pop()!
     if (node.kind === root.kind && 'left' in node) open.push(node.right, node.left)
     else operands.push(node)

@@ -41,7 +41,7 @@ export class NeighbourScan extends DistanceScan {
 
   /** Returns true if the exact plan should take over. */
   *#testEntries(x: Execution, cells: CellSearch, storage: number): Steps<boolean> {
-    for (let taken = 0, rejected = 0; cells.count <= knobs.maxNeighbourEntries; ) {
+    for (let taken = 0, rejected = 0; cells.count <= knobs.maxNeighbourEntries;) {
       const entries = yield* cells.takeNearest(Math.max(this.rowGoal, taken))
       if (entries.length === 0) return false
       taken += entries.length

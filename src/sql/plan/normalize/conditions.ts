@@ -38,7 +38,7 @@ export const conditionRules: readonly Rule<Expr>[] = [
 
 /** Returns the same object if it is normal already. */
 export function normalCondition(scope: PlanScope, condition: Expr): Expr {
-  for (let e = condition; ; ) {
+  for (let e = condition; ;) {
     if (e.kind === 'and' || e.kind === 'or')
       e = flattened(mapChildren(e, (arg) => normalCondition(scope, arg)) as BoolExpr)
     const next = rewrite(conditionRules, scope, e)

@@ -130,7 +130,7 @@ export class CatalogCopy {
     }
     try {
       await file.truncate(0)
-      for (let next = 0; next < entries.length; ) {
+      for (let next = 0; next < entries.length;) {
         let chunk = ''
         while (next < entries.length && chunk.length < knobs.catalogCopyChunkLength)
           chunk += `${JSON.stringify(entries[next++])}\n`

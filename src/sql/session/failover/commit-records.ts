@@ -274,7 +274,7 @@ export class CommitRecords implements DatabaseService {
     const { cluster } = this.#database
     for (const replica of [...(cluster?.store.host.replicas.values() ?? [])])
       if (!this.#sweeper.stopped) await cluster!.store.leaseholder.tokens.sweep(replica, this.#isExpired)
-    for (let isFull = cluster?.leads(span.start) ?? true; isFull && !this.#sweeper.stopped; ) {
+    for (let isFull = cluster?.leads(span.start) ?? true; isFull && !this.#sweeper.stopped;) {
       const expired: Uint8Array[] = []
       await this.#database.store.scan(span, (key, value) => {
         if (expired.length < knobs.sweptCommitRecords && this.#isExpired(key.at(-1)!, decode(value).writtenMs))

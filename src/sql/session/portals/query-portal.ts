@@ -15,16 +15,7 @@ import { PlannedPortal, type QuerySession, type Source } from './planned-portal.
 import { beginResult, QueryRun } from './query-run.ts'
 
 type State =
-  | 'new'
-  | 'bound'
-  | 'locking'
-  | 'opening'
-  | 'running'
-  | 'checking'
-  | 'validating'
-  | 'delivering'
-  | 'committing'
-  | 'done'
+  'new' | 'bound' | 'locking' | 'opening' | 'running' | 'checking' | 'validating' | 'delivering' | 'committing' | 'done'
 
 const isLostConflict = (error: unknown): boolean =>
   error instanceof DbError && (error.code === 'serialization_failure' || error.code === 'deadlock_detected')

@@ -142,7 +142,7 @@ export class QueryRun extends StatementDriver {
     if (started === 0 && (keepsAll || (maxRows === 0 && builder.locksRows))) this.#holds = true
     session.running = x
     if (this.held?.admit() === WAIT) return WAIT
-    for (let count = 0; ; ) {
+    for (let count = 0; ;) {
       const isUnseen = this.rows === 0 || this.#holds
       this.#source ??= this.#sourceFor(sink, maxRows)
       const step = this.step(this.#source, isUnseen, isUnseen && tx.isolation === 'read committed')

@@ -97,7 +97,7 @@ function patternAt(text: string, start: number, isRow: boolean, hasParameters: b
   const alone: boolean[] = []
   let from = start
   let at = start
-  for (let depth = 0; ; ) {
+  for (let depth = 0; ;) {
     const c = text.charCodeAt(at)
     if (depth === 0 && (isRow ? at > start : c === comma || c === close)) break
     const token = at < text.length ? tokenAt(text, at) : undefined
@@ -167,7 +167,7 @@ export function findLists(text: string): Lists | undefined {
   let from = 0
   let expected = 0
   let attempts = 0
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const token = tokenAt(text, at)
     if (token === undefined) return undefined
     if (token.kind === 'parameter') {

@@ -46,7 +46,7 @@ function tailOf(head: string, text: string, at: number): string {
 export function splitDateTime(input: string): InputField[] | undefined {
   const fields: InputField[] = []
   const lower = input.toLowerCase()
-  scanning: for (let at = 0; at < lower.length; ) {
+  scanning: for (let at = 0; at < lower.length;) {
     for (const [pattern, kind] of lexicon) {
       const text = matchAt(pattern, lower, at)
       if (text === undefined) continue

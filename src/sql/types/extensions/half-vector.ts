@@ -46,7 +46,7 @@ export class HalfVectorType extends FloatVectorType {
     if (/^\s*\[\s*\]/.test(text)) checkDimensions(0, this.name)
     const numbers: number[] = []
     element.lastIndex = open + 1
-    for (let separator = ','; separator === ','; ) {
+    for (let separator = ','; separator === ',';) {
       const match = element.exec(text)
       if (match === null) throw invalid()
       checkDimensions(

@@ -94,7 +94,7 @@ export class StoredHstore extends Hstore {
   override get(key: string): string | null | undefined {
     if (++this.#lookups > maxStoredLookups || !isAscii(key)) return super.get(key)
     const { bytes, end } = this
-    for (let at = this.start + 4; at < end; ) {
+    for (let at = this.start + 4; at < end;) {
       const keyLength = readI32(bytes, at)
       if (keyLength > key.length) break
       const value = at + 8 + keyLength

@@ -36,8 +36,7 @@ export interface PathItem {
 }
 
 export type LabelSearch =
-  | LabelPattern
-  | { readonly operator: '&' | '|' | '!'; readonly operands: readonly LabelSearch[] }
+  LabelPattern | { readonly operator: '&' | '|' | '!'; readonly operands: readonly LabelSearch[] }
 
 function syntaxError(type: string, near: string): DbError {
   return new DbError(

@@ -158,7 +158,7 @@ class JsonReader {
     this.#at++
     for (;;) {
       let end = this.#at
-      for (let code = text.charCodeAt(end); code >= 0x20 && code !== 0x22 && code !== 0x5c; )
+      for (let code = text.charCodeAt(end); code >= 0x20 && code !== 0x22 && code !== 0x5c;)
         code = text.charCodeAt(++end)
       if (this.#build) value += text.slice(this.#at, end)
       this.#at = end

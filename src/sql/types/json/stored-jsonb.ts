@@ -96,7 +96,7 @@ export class StoredObject extends JsonObject {
     const { bytes, start, end } = this
     const count = memberCount(bytes, start, end)
     const length = encodeKey(key)
-    for (let low = 0, high = count / 2 - 1; low <= high; ) {
+    for (let low = 0, high = count / 2 - 1; low <= high;) {
       const middle = (low + high) >> 1
       const from = memberStart(bytes, start, end, count, 2 * middle)
       let order = memberStart(bytes, start, end, count, 2 * middle + 1) - from - length

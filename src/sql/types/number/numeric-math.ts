@@ -299,7 +299,7 @@ function powerBySquaring(base: Numeric, n: number, scale: number, significant: n
   const keep = significant + Math.ceil(Math.log10(Math.abs(n))) + 12
   let factor = base
   let result = numericOne
-  for (let rest = Math.abs(n); ; ) {
+  for (let rest = Math.abs(n); ;) {
     if (rest % 2 === 1) result = shorten(raw(result, factor), keep)
     rest = Math.floor(rest / 2)
     if (rest === 0) break

@@ -17,7 +17,7 @@ import { decodeLatin1 } from './code-points.ts'
 export function parseHex(text: string): Uint8Array {
   const out = new Uint8Array(text.length >> 1)
   let length = 0
-  for (let i = 0; i < text.length; ) {
+  for (let i = 0; i < text.length;) {
     const unit = text[i]
     if (unit === ' ' || unit === '\n' || unit === '\t' || unit === '\r') {
       i++

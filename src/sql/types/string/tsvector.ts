@@ -141,7 +141,7 @@ function sharedBytes(bytes: Uint8Array, at: number, term: Uint8Array): number {
 function storedLexemes({ bytes, start, end }: Stored, { bytes: term, isPrefix }: Term): readonly Lexeme[] {
   // Invariant: a word starts at `low`, and those before it are below the term.
   let low = start + 4
-  for (let high = end; high - low > 24; ) {
+  for (let high = end; high - low > 24;) {
     const middle = (low + high) >> 1
     const zero = wordEnd(bytes, middle, high)
     const at = zero < high ? nextWord(bytes, zero) : end
@@ -241,7 +241,7 @@ function sizeOf({ words, places }: TsVector): number {
 /** As `sizeOf`, without decoding. */
 function storedSize({ bytes, start, end }: Stored): number {
   let size = 0
-  for (let at = start + 4; at < end; ) {
+  for (let at = start + 4; at < end;) {
     const zero = zeroAt(bytes, at, end)
     if (zero < 0) throw broken()
     size += zero - at
@@ -311,7 +311,7 @@ const list = /:(\d+[abcdABCD*]?(?:,\d+[abcdABCD*]?)*)(?=\s|$)/y
 function parseVector(input: string): TsVector {
   const fail = () => new DbError('syntax_error', `syntax error in tsvector: "${input}"`)
   const found = new Map<string, number[]>()
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const word = readLexeme(input, at, false, fail)
     if (word === undefined) return vectorOf(found)
     const bytes = utf8Length(word.text)

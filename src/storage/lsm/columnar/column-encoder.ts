@@ -228,7 +228,7 @@ function varyingBytes({ bytes, start, count }: Run, from: number, to: number): S
  */
 function writeKeyFields({ view, start, count }: Run, varying: ReadonlySet<number>, headBytes: number): number {
   let fields = 0
-  for (let end = headBytes; end > 0; ) {
+  for (let end = headBytes; end > 0;) {
     if (!varying.has(end - 1)) {
       end--
       continue

@@ -107,7 +107,7 @@ function differenceBytes(count: number, order: number): number {
 
 function writeDifferences(count: number, order: number, out: ByteWriter): void {
   let slope = 0
-  for (let i = 1; i < count; ) {
+  for (let i = 1; i < count;) {
     const difference = integers[i] - integers[i - 1] - slope
     const growth = order === 2 ? difference : 0
     const first = i++
@@ -130,7 +130,7 @@ function readDifferences(
   let value = base
   let slope = 0
   into[0] = value
-  for (let i = 1; i < count; ) {
+  for (let i = 1; i < count;) {
     const flags = view.getUint8(at++)
     let magnitude = (flags & 0x7f) >>> 2
     for (let byte = flags, weight = 32; byte >= 0x80; weight *= 128) {

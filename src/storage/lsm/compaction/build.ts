@@ -14,7 +14,7 @@ export interface SegmentInput {
 
 function addWriteSet(builder: TableBuilder, writeSet: Uint8Array, timestamp: Timestamp, pause: Pause): void {
   const view = new DataView(writeSet.buffer, writeSet.byteOffset, writeSet.length)
-  for (const set = new WriteSetReader(writeSet); set.next(); ) {
+  for (const set = new WriteSetReader(writeSet); set.next();) {
     const info = (set.keyEnd - set.keyStart) | (set.valueStart < 0 ? deletionBit : 0)
     builder.add(writeSet, view, set.keyStart, set.at, info, timestamp)
     if (set.left % 1024 === 0) pause()

@@ -250,7 +250,7 @@ export abstract class MemtableTree implements Slab {
     // The words first, without the first bit and without a branch that could not be predicted.
     const half = wanted >>> 1
     let low = 0
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const step = (left + 1) >>> 1
       low += step & (((words[node + wordsAt + low + step - 1] >>> 1) - half) >> 31)
       left -= step

@@ -30,7 +30,7 @@ export class LearnedIndex {
     if (!knobs.learnedIndex) return undefined
     const maxSegments = words.length / 2 ** (predictionSteps + 1)
     const segments: number[] = []
-    for (let first = 0; first < words.length; ) {
+    for (let first = 0; first < words.length;) {
       let [least, most] = [0, Number.POSITIVE_INFINITY]
       let start = first
       while (start < words.length) {

@@ -71,7 +71,7 @@ export class LockLeases {
    * @param batch the ids of the validated locks, in ascending order, unless they are all
    */
   async whileHeld<T>(validate: () => Promise<T>, batch?: readonly number[]): Promise<T> {
-    for (const backoff = new Backoff(1, 100); ; ) {
+    for (const backoff = new Backoff(1, 100); ;) {
       const moves = this.#moves
       try {
         return await validate()
@@ -103,7 +103,7 @@ export class LockLeases {
   async #retakeGroup(group: Group): Promise<void> {
     const { rowLocks, store } = this.#transaction
     try {
-      for (let id = group.first; id < group.end && !this.#transaction.ended; ) {
+      for (let id = group.first; id < group.end && !this.#transaction.ended;) {
         const ids: number[] = []
         const end = Math.min(group.end, id + knobs.validatedLocksPerTurn)
         for (; id < end && ids.length < knobs.validatedLocksPerRequest; id++)

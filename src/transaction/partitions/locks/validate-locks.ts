@@ -42,7 +42,7 @@ export async function validateLocks(
       unchanged.delete(storage)
     })
   }
-  for (let id = 0; id < locks.size; ) {
+  for (let id = 0; id < locks.size;) {
     const ids: number[] = []
     const checks: KeyCheck[] = []
     for (
@@ -90,7 +90,7 @@ export async function confirmLocks(
           .catch((error: unknown) => (error instanceof Regroup ? confirm(own) : Promise.reject(error)))
       }),
     )
-  for (let id = 0; id < locks.size; ) {
+  for (let id = 0; id < locks.size;) {
     const keys: KeyCheck[] = []
     for (; id < locks.size && keys.length < knobs.validatedLocksPerRequest; id++)
       if (locks.mode(id) >= 0) keys.push(lockCheck(locks, id))

@@ -94,7 +94,7 @@ async function caughtUp(
   }
   // The leaseholder may have installed a staged prepare whose other shares this node still lacks (early-install.ts).
   for (const span of spans)
-    for (let one: Prepared | undefined; (one = leaseholder.followers.blockingSpan(span, at)) !== undefined; ) {
+    for (let one: Prepared | undefined; (one = leaseholder.followers.blockingSpan(span, at)) !== undefined;) {
       probe('barrierWaitsForPrepare')
       const isDecided = one.ready().then(() => true)
       if (!(await waitAtMost(host.io.tasks, knobs.barrierCatchUpMs, isDecided))) return undefined

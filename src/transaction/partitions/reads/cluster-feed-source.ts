@@ -54,7 +54,7 @@ export class ClusterFeedSource implements FeedSource {
 
   async #readClocks(all: readonly SpanUpTo[]): Promise<Timestamp> {
     const { clock } = this.#store
-    for (let spans = all; spans.length > 0; ) {
+    for (let spans = all; spans.length > 0;) {
       const responses = await this.#askAll(feedClockOperation, { spans, after: 0, previous: false })
       for (const response of responses) clock.observe(response.clock)
       spans = restOf(responses)

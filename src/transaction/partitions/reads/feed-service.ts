@@ -34,7 +34,7 @@ function divide(leaseholder: FeedParts, spans: readonly SpanUpTo[]): Division {
   leaseholder.leases.serving(spans[0].start, spans[0].at)
   for (const whole of spans) {
     const { at } = whole
-    for (let left: SpanUpTo | undefined = whole; left !== undefined; ) {
+    for (let left: SpanUpTo | undefined = whole; left !== undefined;) {
       const replica = leaseholder.leases.serves(left.start, at)
       if (replica === undefined) {
         division.others.push(left)

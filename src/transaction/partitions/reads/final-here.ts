@@ -9,7 +9,7 @@ import { intersect } from './scan-part.ts'
 /** The answer holds for the engine's view at this moment. It may choose the snapshot's timestamp. */
 export function isFinalHere(transaction: ClusterTransaction, span: Span): boolean {
   const { store, current } = transaction
-  for (let { start } = span, checked = 0; ; ) {
+  for (let { start } = span, checked = 0; ;) {
     const replica = store.host.replicaFor(start)
     if (replica === undefined || !covers(replica.partition, start)) return false
     const rest = { start, end: span.end }

@@ -19,7 +19,7 @@ export function findQuietSnapshot({ host, leaseholder, holdsAll }: ClusterStore)
   if (!holdsAll || leaseholder.pending.busy) return undefined
   const now = host.clock.next()
   let [at, written, untilMicros] = [now, host.readLeaseGrants.written, host.now() + longestMicros]
-  for (let key: Uint8Array | undefined = firstKey; key !== undefined; ) {
+  for (let key: Uint8Array | undefined = firstKey; key !== undefined;) {
     const replica = host.replicaFor(key)
     if (!replica?.isSteady || !covers(replica.partition, key) || replica.applied < replica.window.lastIndex())
       return undefined

@@ -119,7 +119,7 @@ export class ReadLeaseView {
   bound(): Timestamp {
     const { host, holdsAll } = this.#store
     let isCovered = holdsAll
-    for (let key: Uint8Array | undefined = firstKey; holdsAll && key !== undefined; ) {
+    for (let key: Uint8Array | undefined = firstKey; holdsAll && key !== undefined;) {
       const replica = host.replicaFor(key)
       if (replica === undefined || !covers(replica.partition, key)) return 0
       if (replica.leaderNode !== 0 && replica.raft.role !== 'leader') host.readLeases.want(replica)

@@ -229,7 +229,7 @@ export class TokenRecords {
   /** Deletes the partition's expired records and fences, if this node leads it. */
   async sweep(replica: PartitionReplica, isExpired: (kind: number, writtenMs: number) => boolean): Promise<void> {
     const { host, leases, pending } = this.#at
-    for (let isDone = false; !isDone && replica.serving; ) {
+    for (let isDone = false; !isDone && replica.serving;) {
       const { partition } = replica
       const expired: [Uint8Array, Timestamp][] = []
       await visitAll(host.engine.cursor(tokenSpan(partition), maxTimestamp), (key, value, timestamp) => {

@@ -37,7 +37,8 @@ test('each file gets a line with its time, and failures show their cause', () =>
   const lines = [...stdout.matchAll(/^\[\d\/6\] (\w+) +\d+\.\d s {2}(\w+)\.mjs$/gm)].map(([, a, b]) => `${b} ${a}`)
   assert.deepEqual(lines, ['good ok', 'bad FAIL', 'crash FAIL', 'stray FAIL', 'hook FAIL', 'last ok'])
   assert.match(stdout, /FAIL bad\.mjs: fails\nError: planted failure.*planted crash.*planted stray.*planted hook/s)
-  assert.match(stdout, /4 passed, 4 failed, 0 skipped\n$/)
+  // Node 26.15 also fails the test that left the stray rejection. Intel macOS has only 26.10.
+  assert.match(stdout, /(3 passed, 5|4 passed, 4) failed, 0 skipped\n$/)
   assert.equal(status, 1)
 })
 

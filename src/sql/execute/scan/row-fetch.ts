@@ -41,7 +41,7 @@ export class RowFetch {
   #reusedKey: Uint8Array | undefined = undefined
   /** Null if the list is not dense, and undefined until its first row is fetched. */
   #dense: DenseFetch | null | undefined = undefined
-  /** The rows of a sorted fetch. Each tuple follows its key. */
+  /** The covered rows of the list, and those of a sorted fetch. Each tuple follows its key. */
   readonly #copies = new ByteWriter(1024)
   /** By key number: the bounds of its copy, which begin with `absent` or `unfetched` if it has none, and its timestamp. */
   readonly #copyStarts: number[] = []
@@ -112,16 +112,24 @@ export class RowFetch {
     tag: number,
   ): void {
     const suffix = suffixStart(values.bytes, value)
-    if (reader === null || this.count > 0 || !reader.covers(values.bytes, value))
-      return this.add(values.bytes, suffix, end, tag)
-    const tuples = this.#tuples
-    const first = tuples.length
-    tuples.u32(this.#storage)
-    tuples.words(values, suffix, end)
-    const tuple = tuples.length
-    reader.writeTuple(keys, key, values, value, tuples)
-    this.tags[this.batch.count] = tag
-    this.batch.add(tuples.slab, first, tuple, tuple, tuples.length, at)
+    const isCovered = reader?.covers(values.bytes, value) === true
+    const isListed = !isCovered || this.count > 0
+    if (isListed) this.add(values.bytes, suffix, end, tag)
+    if (!isCovered) return
+    const out = isListed ? this.#copies : this.#tuples
+    const first = out.length
+    out.u32(this.#storage)
+    out.words(values, suffix, end)
+    const tuple = out.length
+    reader.writeTuple(keys, key, values, value, out)
+    if (isListed) {
+      this.#copyStarts[this.count - 1] = first
+      this.#copyEnds[this.count - 1] = out.length
+      this.#timestamps[this.count - 1] = at
+    } else {
+      this.tags[this.batch.count] = tag
+      this.batch.add(out.slab, first, tuple, tuple, out.length, at)
+    }
   }
 
   /** Adds the rows of a cursor to the batch. They outlast the cursor, but not its next wait. */

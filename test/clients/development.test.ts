@@ -9,6 +9,7 @@ import { promisify } from 'node:util'
 import { EventStore } from '../../src/client/events/index.ts'
 import { type Client, open, RawSession } from '../../src/client/index.ts'
 import { createPool } from '../../src/client/pg.ts'
+import { Programs } from './programs.ts'
 import { startTestServer } from './server.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'lattice-development-'))
@@ -205,4 +206,11 @@ test('a transaction that awaits the only session fails', async () => {
     /self-deadlock: the call waits for the session/,
   )
   await db.query('select')
+})
+
+test('a program that awaits its only session gets that error, instead of exiting', async () => {
+  await using programs = new Programs()
+  const source = `const db = await open(':memory:', { maxSessions: 1 })
+    await db.transaction(() => db.query('select')).catch(({ sqlstate }) => console.log(sqlstate))`
+  assert.equal(await programs.run(source), '40P01')
 })

@@ -25,6 +25,10 @@ function unpack(commit: string, target: string): void {
     maxBuffer: 1 << 28,
   })
   execFileSync('tar', ['-x', '-C', partial.path], { input: archive })
+  // A release rejects the fields that later parsers have added.
+  const own = join(partial.path, 'tree/node_modules')
+  mkdirSync(own)
+  symlinkSync(join(root, 'node_modules/libpg-query-released'), join(own, 'libpg-query'))
   try {
     renameSync(join(partial.path, 'tree'), target)
   } catch (error) {

@@ -26,6 +26,8 @@ process.on('unhandledRejection', (error) => uncaught.push(error))
 const files = process.argv.splice(2)
 // node:test gives this name to tests as their `filePath`.
 if (files.length === 1) process.argv[1] = resolve(files[0])
+// node:test ends its report once the event loop has run empty, which would hide the later files.
+const keepAlive = setInterval(() => {}, 2 ** 30)
 for (const file of files) {
   parentTracking?.enable()
   await describe(file, async () => {
@@ -38,3 +40,4 @@ for (const file of files) {
   // Lets the reporter write this file's result before the next file blocks the event loop.
   await setImmediate()
 }
+clearInterval(keepAlive)

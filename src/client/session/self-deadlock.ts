@@ -95,7 +95,9 @@ export class SelfDeadlocks {
 
   async #watchSession<T>(work: Promise<T>, abandon: (late: T) => unknown): Promise<T> {
     const ended = work.then(() => true)
-    if (await waitAtMost(this.#io.tasks, checkMs, ended)) return work
+    const wait = waitAtMost(this.#io.tasks, checkMs, ended)
+    // No statement is running, so nothing else keeps the program from exiting.
+    if (await (this.#io.guest?.during(wait) ?? wait)) return work
     const bodies = this.#awaiting()
     for (const body of bodies) body.starved++
     try {

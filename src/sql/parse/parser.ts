@@ -23,7 +23,7 @@ export interface RawStatement {
   readonly startByte: number
 }
 
-/** The grammar ran out of memory and cannot be used again. */
+/** The grammar ran out of memory. Its thread ends, which frees that memory at once. */
 export class ParserLost extends Error {}
 
 /** What a worker parses. Characters. */
@@ -107,7 +107,8 @@ function parseError(error: unknown, text: string): DbError {
   if (error instanceof RangeError || (error instanceof Error && error.name === 'RuntimeError')) {
     return tooComplex()
   }
-  if ((error as Error).name === 'ExitStatus') throw new ParserLost('the parser ran out of memory')
+  if (!(error instanceof SqlError) && /WASM memory/.test(String(error)))
+    throw new ParserLost('the parser ran out of memory')
   if (!(error instanceof SqlError)) throw error
   const message = error.message
   if (message.startsWith('memory exhausted') || message.includes('stack depth')) return tooComplex()

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync } from 'node:fs'
 import { connect as dial } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -202,11 +202,13 @@ test('certificates: ours are let in, others are not', { timeout: 180_000 }, asyn
     ['client', with_(ours, 'ada')],
     ['none', { args: [] }],
   ] as const) {
-    const before = await refusals()
     const data = join(cluster.directory, name)
     const words = ['start', '--data', data, '--pg', '127.0.0.1:0', '--http', '127.0.0.1:0', '--peer', peer]
     const child = spawn(launcher, [...words, '--join', cluster.peerAddress(1), ...args], { stdio: 'ignore' })
     const ended = new Promise((done) => child.once('close', done))
+    // The last attempt of the previous node may be counted after its death. This one has started by then, and keeps trying.
+    await until(`${name} to start`, 60_000, () => existsSync(data))
+    const before = await refusals()
     await until(`${name} to be refused`, 60_000, async () => (await refusals()) > before)
     child.kill('SIGKILL')
     await ended

@@ -127,11 +127,12 @@ export function planFrom(scope: PlanScope): { operator: Operator; rows: number }
 }
 
 function prepareSelect(scope: PlanScope, taken: number | undefined): PreparedQuery {
-  const goal = rowGoal(scope, taken)
-  const keys = inputOrder(scope, goal !== undefined)
+  const wanted = rowGoal(scope, taken)
+  const keys = inputOrder(scope, wanted !== undefined)
+  const goal = sortsGroups(scope, keys) ? undefined : wanted
   let path: Path | undefined
   return {
-    estimate: () => selectEstimate(scope, (path ??= restartableFrom(scope, keys, goal))),
+    estimate: () => selectEstimate(scope, (path ??= restartableFrom(scope, keys, goal)), keys),
     build: () => {
       const gather = path === undefined && taken === undefined ? planDistributed(scope) : undefined
       if (gather !== undefined) return planSelect(scope, gather, [])
@@ -141,8 +142,13 @@ function prepareSelect(scope: PlanScope, taken: number | undefined): PreparedQue
   }
 }
 
+/** Whether rows in this order serve only the grouping, so that ORDER BY still needs all groups. */
+function sortsGroups({ query }: PlanScope, order: readonly SortItem[]): boolean {
+  return order.length > 0 && query.groupBy.length > 0 && !startsWith(order, query.orderBy)
+}
+
 /** Follows the clauses after WHERE. */
-function selectEstimate(scope: PlanScope, from: Path): QueryEstimate {
+function selectEstimate(scope: PlanScope, from: Path, order: readonly SortItem[]): QueryEstimate {
   const { query } = scope
   const { groupBy, having, distinct, orderBy, windows } = query
   let { rows, startup, cost } = from
@@ -162,7 +168,7 @@ function selectEstimate(scope: PlanScope, from: Path): QueryEstimate {
     add(rows * rowCost, false)
     rows = Math.min(rows, valueCount(scope, distinct.length > 0 ? distinct : outputsOf(query).map(({ expr }) => expr)))
   }
-  const isSorted = orderBy.length === 0 || from.ordered
+  const isSorted = orderBy.length === 0 || (from.ordered && !sortsGroups(scope, order))
   if (!isSorted) add(sortCost(rows), true)
   return { ...afterLimit(scope, { rows, startup, cost }), isSorted }
 }
@@ -187,6 +193,7 @@ function planSelect(
   if (grouped && !from.isGrouped) {
     if (query.hasSrf) operator = planSets(scope, operator, query.groupBy)
     operator = planGapFill(scope, planAggregation(scope, operator, from.rows, sorted))
+    sorted &&= !sortsGroups(scope, order)
     if (query.having !== undefined) operator = filtered(operator, [havingCondition(scope)])
   }
   if (query.windows.length > 0) {

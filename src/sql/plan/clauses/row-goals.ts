@@ -6,6 +6,7 @@ import { sameExpr } from '../../bind/scope.ts'
 import type { Expr, SortItem, WindowCall } from '../../query.ts'
 import { int8Oid } from '../../types/oids.ts'
 import { rowsAsked, rowsExpected } from '../cost/estimate.ts'
+import { combinedDistinct } from '../cost/multicolumn-estimate.ts'
 import { typeOf } from '../expressions/compile.ts'
 import { isFixed } from '../expressions/constant-folding.ts'
 import { isGrouped } from '../normalize/clauses.ts'
@@ -42,9 +43,26 @@ export function inputOrder(scope: PlanScope, hasGoal: boolean): readonly SortIte
   if (query.windows.length > 0) return hasGoal && streamsWindow(scope) ? windowOrder(query.windows[0]) : []
   const { distinct, groupBy, groupingSets, orderBy } = query
   if (!isGrouped(query) && distinct === undefined) return orderBy
-  if (!hasGoal || groupingSets !== undefined || (isGrouped(query) && distinct !== undefined)) return []
-  if (distinct?.length) return ordersDuplicatesTogether(query) ? orderBy : []
-  return pageOfGroups(scope, distinct === undefined ? groupBy : outputsOf(query).map(({ expr }) => expr))
+  if (groupingSets !== undefined || (isGrouped(query) && distinct !== undefined)) return []
+  if (distinct?.length) return hasGoal && ordersDuplicatesTogether(query) ? orderBy : []
+  const keys = distinct === undefined ? groupBy : outputsOf(query).map(({ expr }) => expr)
+  const page = hasGoal ? pageOfGroups(scope, keys) : []
+  return page.length > 0 || distinct !== undefined ? page : manyGroups(scope)
+}
+
+/** Estimate: the memory of a group's key and states. */
+const groupBytes = 64
+
+/** Returns the order of one table's groups if they would not fit in memory. Rows in that order need no hash table. */
+function manyGroups(scope: PlanScope): readonly SortItem[] {
+  const { groupBy, entries, hasAggregates } = scope.query
+  const [entry] = entries
+  const { builder } = scope
+  if (entries.length > 1 || entry?.kind !== 'relation' || groupBy.length === 0 || !hasAggregates) return []
+  if (!groupBy.every((key) => key.kind === 'var' && key.up === 0 && typeOf(scope, key.type).ordered)) return []
+  const fitting = builder.workMemory / groupBytes
+  if ((builder.tableRows(entry.relation) ?? 0) <= fitting || combinedDistinct(scope, groupBy) <= fitting) return []
+  return groupBy.map((expr) => ({ expr, descending: false, nullsFirst: false }))
 }
 
 /** If ORDER BY has only keys of the groups, returns it with the other keys. Rows in that order are grouped only as far as needed. */

@@ -157,8 +157,9 @@ function prepare(scope: PlanScope, link: SubLink, written: Query, type: 'semi' |
     : undefined
   const share = matchedShare(type, keys, alone?.rows)
   // Hashing the left rows reads all of them, and the whole subquery, before the first result.
-  const { command, limit, marks } = scope.query
-  const readsAll = command === 'select' && limit === undefined && marks.length === 0 && !scope.correlated
+  const { command, limit, marks, orderBy, groupBy, hasAggregates } = scope.query
+  const stopsEarly = limit !== undefined && orderBy.length + groupBy.length === 0 && !hasAggregates
+  const readsAll = command === 'select' && !stopsEarly && marks.length === 0 && !scope.correlated
   const maySwap =
     alone?.batched === true &&
     keys.length > 0 &&

@@ -26,6 +26,11 @@ after(() => Promise.all([standalone.close(), cluster[Symbol.asyncDispose]()]))
 const colocated = ['line join head using (k)', 'line join pair using (k)', 'ha join hb using (k)'].flatMap((join) =>
   ['k', 'k + 1'].map((key) => `select ${key}, count(*) from ${join} group by 1`),
 )
+for (const test of ['exists', 'not exists'])
+  colocated.push(
+    `select k from head h where ${test} (select from line l where l.k = h.k and l.r > 2)`,
+    `select k, n from line l where ${test} (select from line o where o.k = l.k and o.n <> l.n and o.b > l.b)`,
+  )
 
 test('tables that are joined on their keys are cut at the same keys', async () => {
   await using db = await cluster.connect(3).begin()

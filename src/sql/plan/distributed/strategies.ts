@@ -2,7 +2,7 @@
  * The ways to run a fragment on several nodes, with their costs. One table drives: each node takes a share of it.
  * That is the largest one, or the one that the gateway's own plan would start from.
  *
- *   co-located   a table that is joined on the driving table's key is cut at the same keys
+ *   co-located   a table that is joined on the driving table's key, also by EXISTS, is cut at the same keys
  *   broadcast    each node reads any other table whole, from its own replica or from the leaseholders
  *   shuffle      the driving table and one other are redistributed by the hash of their join key
  */
@@ -26,7 +26,8 @@ import { icuCollationOf } from '../expressions/collation.ts'
 import { typeOf } from '../expressions/compile.ts'
 import { withImpliedEqualities } from '../joins/equivalence.ts'
 import { addFrom, addWhere, emptyProblem } from '../joins/from-problem.ts'
-import { type Condition, type EquiKey, equiKey, type Rel } from '../joins/rel.ts'
+import { type Condition, condition, containsSublink, type EquiKey, equiKey, type Rel } from '../joins/rel.ts'
+import { isJoinable } from '../joins/semi-join.ts'
 import { rowCost } from '../paths/access-path.ts'
 import { asStored, isColumn } from '../paths/key-bounds.ts'
 import { membersOf } from '../paths/members.ts'
@@ -39,7 +40,9 @@ import type { SplitQuery } from './split-query.ts'
 
 /** In cost units, where a millisecond is 100: planning a fragment, and encoding and decoding its rows. */
 const fragmentCost = 150
-const shippedRowCost = 0.03
+const shippedRowCost = 0.1
+const encodedByteCost = 0.0012
+/** Stored tuples travel as they are. */
 const shippedByteCost = 0.0003
 /** Estimate: column blocks take a half to a quarter of their tuples' size. */
 const tupleBytesPerStoredByte = 3
@@ -98,6 +101,9 @@ export class Strategies {
   /** The tables whose rows the result is the union over, the largest first. */
   readonly #tables: readonly Table[]
   readonly #conditions: readonly Condition[]
+  /** The tables of the EXISTS subqueries in WHERE, and the conditions of those. */
+  readonly #probed: Table[] = []
+  readonly #probing: Condition[] = []
   #maxRows = Number.POSITIVE_INFINITY
 
   /** @param read all tables that the fragment reads */
@@ -115,6 +121,20 @@ export class Strategies {
     const entries = tableEntries(query)
     const tables = problem.items.flatMap((item) => item.tables ?? []).map((rel) => tableOf(rel, entries))
     this.#tables = tables.filter(({ position }) => position >= 0).sort((a, b) => b.rows - a.rows)
+    for (const expr of conjuncts(query.where)) {
+      const link = expr.kind === 'not' ? expr.arg : expr
+      if (link.kind === 'sublink' && link.link === 'exists' && isJoinable(link.query))
+        this.#addProbed(link.query, entries)
+    }
+  }
+
+  #addProbed(query: Query, entries: readonly TableEntry[]): void {
+    const scope = new PlanScope(this.#trial.builder, query, this.#trial, this.#trial.problem)
+    const problem = emptyProblem()
+    for (const node of query.from) addFrom(problem, scope, node, false)
+    const tables = problem.items.flatMap((item) => item.tables ?? []).map((rel) => tableOf(rel, entries))
+    this.#probed.push(...tables.filter(({ position }) => position >= 0))
+    this.#probing.push(...conjuncts(query.where).flatMap((e) => (containsSublink(e) ? [] : condition(scope, e))))
   }
 
   /** Also returns the cost of the fragment on the gateway alone, and that of its dearest subquery that every share repeats. */
@@ -139,7 +159,7 @@ export class Strategies {
     const shares = divide(this.#scope.builder.context, driver.storages, keyType)
     if (shares === undefined || (shares.length < 2 && shares.every(({ node }) => node === this.#hosts.nodeId)))
       return []
-    const aligned = others.flatMap((table) => {
+    const aligned = [...others, ...this.#probed].flatMap((table) => {
       const align = this.#alignment(driver, table)
       return align === undefined ? [] : [{ table, align }]
     })
@@ -231,7 +251,9 @@ export class Strategies {
   }
 
   #keys(a: Table, b: Table): EquiKey[] {
-    const between = this.#conditions.filter((c) => c.rels.size === 2 && c.rels.has(a.rel) && c.rels.has(b.rel))
+    const between = [...this.#conditions, ...this.#probing].filter(
+      (c) => c.rels.size === 2 && c.rels.has(a.rel) && c.rels.has(b.rel),
+    )
     return between
       .flatMap((c) => equiKey(c, new Set([a.rel]), new Set([b.rel])) ?? [])
       .filter(({ condition, left, right }) => icuCollationOf(condition.scope, [left, right]) === undefined)
@@ -317,7 +339,7 @@ export class Strategies {
 
   #shipping(rows: number, width: number, from: readonly Share[]): number {
     const rounds = (rows * width) / from.length / pullBytes
-    return rows * (shippedRowCost + width * shippedByteCost) + rounds * this.#roundTripCost(from)
+    return rows * (shippedRowCost + width * encodedByteCost) + rounds * this.#roundTripCost(from)
   }
 
   /** The cost of sending all stored rows of a table once. */

@@ -180,3 +180,16 @@ test('a merge join goes back over more equal rows than the memory holds', async 
   await db.query('reset enable_hashjoin')
   await db.query('reset enable_nestloop')
 })
+
+test("a hash join spills above hash_mem_multiplier times work_mem, or above an eighth of its statement's memory", async () => {
+  const spills = async (multiplier: number, statementMemory: string) => {
+    await db.script(`set work_mem = '128kB'; set hash_mem_multiplier = ${multiplier};
+      set lattice.statement_memory = '${statementMemory}'`)
+    const { rows: joined } = await db.query('select a.id from t a join t b on a.id + 1 = b.id + 1')
+    assert.equal(joined.length, rows)
+    // A join that spills returns its rows partition by partition.
+    return joined.some(({ id }, i) => id !== i + 1)
+  }
+  assert.deepEqual([await spills(1, '1GB'), await spills(64, '1MB'), await spills(64, '1GB')], [true, true, false])
+  await db.query('reset hash_mem_multiplier')
+})

@@ -135,7 +135,7 @@ export class HashJoin extends Join {
     this.#table = new HashedRows(this.rightKept, this.keys.length)
     this.#phase = 'build'
     // Without keys all rows are equal: nothing would divide them.
-    this.#limit = this.spills ? x.session.cachedSettings.workMemory : Number.POSITIVE_INFINITY
+    this.#limit = this.spills ? x.session.cachedSettings.joinMemory : Number.POSITIVE_INFINITY
     this.#right.reader.open(x)
   }
   override get joinedLeftRows(): number {

@@ -23,6 +23,7 @@ const maxRepeatedShare = 0.25
 /** The settings that a fragment's plan and memory follow. */
 export const sharedSettings = [
   'work_mem',
+  'hash_mem_multiplier',
   'lattice.statement_memory',
   'lattice.batch_rows',
   'lattice.adaptive_join_rows',

@@ -9,6 +9,7 @@
  *   --fast-properties-soft-limit   see docs/decisions/runtime.md
  *   the second line                see src/cli/server/collector-flags.ts
  *
+ * V8's compiler and collector threads leave one core to the main thread (--v8-pool-size).
  * The heap may take half of the memory, unless NODE_OPTIONS sets a limit: it holds large transactions.
  */
 const { existsSync, readFileSync } = require('node:fs')
@@ -57,6 +58,7 @@ if (isNode && (args[0] === 'start' || args[0] === 'demo')) {
 /** @returns {string[]} */
 function serverFlags() {
   const flags = readFileSync(join(__dirname, 'node-flags'), 'utf8').trim().split(/\s+/)
+  flags.push(`--v8-pool-size=${Math.max(1, Math.min(4, availableParallelism() - 1))}`)
   const limited = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ').includes('max-old-space')
   return limited ? flags : [...flags, '--max-old-space-size-percentage=50']
 }

@@ -209,7 +209,10 @@ describe('the installed package', { concurrency: 2 }, () => {
     const here = below(fromTarball)
     const launcher = join(here.directory, '../node_modules/.bin/lattice')
     await using demo = await startDemo(here, `${launcher} demo --nodes 1 --empty`, pinned)
-    assert.match(await here.run(`ps -ww -o args= -p ${demo.child.pid}`), /--max-semi-space-size=64 .*percentage=50 /)
+    assert.match(
+      await here.run(`ps -ww -o args= -p ${demo.child.pid}`),
+      /--max-semi-space-size=64 .*--v8-pool-size=[1-4] .*percentage=50 /,
+    )
     demo.child.kill('SIGTERM')
     assert.deepEqual(await demo.closed, [0, null])
     assert.equal((await here.attempt(`${launcher} start --colour`)).status, 2)

@@ -4,8 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { knobs, setKnobs } from '../../src/base/index.ts'
+import { knobs, ROW, setKnobs } from '../../src/base/index.ts'
 import { type Client, open, type Queryable } from '../../src/client/index.ts'
+import type { Execution } from '../../src/sql/execute/execution.ts'
 import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
 import { IndexScan } from '../../src/sql/execute/scan/index-scan.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
@@ -59,6 +60,21 @@ const queries = [
   ),
   'select p.id, l.number, l.amount from pick p left join line l on l.item = p.item and l.amount < 70',
   'select p.id, l.* from pick p, lateral (select * from line where item = p.item order by number desc limit 2) l',
+  ...[0, 2, 1200, -1, 'p.id % 3'].flatMap((limit) =>
+    [
+      'number, amount from line where item = p.item order by number',
+      'amount from line where item = p.item and amount > 40 order by number desc',
+      'id, length(note) from item where parent = p.item order by parent desc',
+      'note from item where parent >= p.item and parent < p.item + 2 order by parent',
+      'code from item where id = p.item',
+      'p.id + number n, 9 / (number - 3000) from line where item = p.item order by number',
+    ].flatMap((subquery) => [
+      `select p.id p, l.* from pick p, lateral (select ${subquery} limit ${limit}) l`,
+      `select p.id p, l.* from pick p join lateral (select ${subquery} limit ${limit}) l on l::text < '(5'`,
+      `select id from pick p where exists (select from (select ${subquery} limit ${limit}) l where l::text > '(5')`,
+      `select p.id p, l is null, l from pick p left join lateral (select ${subquery} limit ${limit}) l on true`,
+    ]),
+  ),
   `select p.id, x.* from pick p left join lateral
     (select l.number, i.code from line l join item i on i.id = l.number where l.item = p.item offset 0) x on true`,
   ...['id < 0', 'id = 9', 'id < 40', 'id < 1300'].flatMap((kept) =>
@@ -99,6 +115,47 @@ test('an index join opens its scan for batches of keys, and decodes no row by it
     assert.equal(decoded.callCount(), 0)
     assert.match(JSON.stringify((await tx.query(`explain analyze ${sql}`)).rows), /on line l [^"]* loops=1501\)/)
   })
+})
+
+for (const [from, entries] of [
+  ['pick p, lateral (select number from line where item = p.item order by number desc limit 2) l', 2],
+  ['pick p left join lateral (select number from line where item = p.item order by number limit $1) l on true', 1],
+  ['pick p where exists (select from line where item = p.item)', 1],
+  ['pick p where not exists (select from item where parent = p.item)', 1],
+] as const)
+  test(`one scan looks up a batch of rows, and stops early for each: ${from}`, async (t) => {
+    await db.transaction(async (tx) => {
+      await tx.script('set local enable_hashjoin = off; set local enable_mergejoin = off')
+      const opened = t.mock.method(IndexScan.prototype, 'open').mock
+      const fill = IndexScan.prototype.fill
+      let read = 0
+      t.mock.method(IndexScan.prototype, 'fill', function (this: IndexScan, x: Execution) {
+        const step = fill.call(this, x)
+        if (step === ROW) read += this.entries.count
+        return step
+      })
+      const [sql, values] = [`select count(*) from ${from}`, from.includes('$1') ? [1] : []]
+      await tx.query(sql, values)
+      assert.ok(opened.callCount() > 0 && opened.callCount() < 100, `${opened.callCount()} scans`)
+      assert.ok(read > 0 && read <= 1501 * entries, `${read} entries`)
+      if (from.includes('limit 2'))
+        assert.match(JSON.stringify((await tx.query(`explain analyze ${sql}`)).rows), /Limit [^"]* loops=1501\)/)
+    })
+  })
+
+test('a lookup among evenly numbered rows finds no neighbour of an absent key', async () => {
+  await db.script(`create table numbered (tenant int, id int8, primary key (tenant, id));
+    insert into numbered select 2 * t, 3 * g from generate_series(1, 3) t, generate_series(1, 2048) g`)
+  await db.query('checkpoint')
+  for (const tenant of [1, 2, 3, 6, 7])
+    for (const id of [0, 3, 4, 3072, 3075, 6143, 6144, 6147, 2 ** 16 + 3, 2 ** 32 + 3]) {
+      const { rows } = await db.query('select id::int from numbered where tenant = $1 and id = $2', [tenant, id])
+      assert.deepEqual(
+        rows,
+        tenant % 2 === 0 && id % 3 === 0 && id > 0 && id <= 6144 ? [{ id }] : [],
+        `${tenant} ${id}`,
+      )
+    }
 })
 
 test('OFFSET skips index entries without fetching their rows', async (t) => {

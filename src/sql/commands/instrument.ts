@@ -8,6 +8,7 @@ import type { ReadCounts } from '../../storage/index.ts'
 import { Gather } from '../execute/distributed/gather.ts'
 import type { Eval, Execution, Operator } from '../execute/execution.ts'
 import { Filter } from '../execute/operators/basic.ts'
+import { OneInput } from '../execute/operators/one-input.ts'
 import { LateRegisters } from '../execute/operators/rename.ts'
 import { Replanning } from '../execute/operators/replanning.ts'
 import { Sort } from '../execute/operators/sort.ts'
@@ -35,7 +36,8 @@ export interface Measured {
 /** @param totals the store's counts, if the operators' shares are wanted */
 export function instrument(roots: readonly Operator[], clock?: Clock, timing = true, totals?: ReadCounts): Measured {
   const counts = new Map<Operator, Counts>()
-  const wrap = (operator: Operator): void => {
+  /** @param above the counts of the operators between it and the nearest join, which a batch of lookups also passes */
+  const wrap = (operator: Operator, above: readonly Counts[] = []): void => {
     const reads = { blocksHit: 0, blocksRead: 0, bytesDecoded: 0, versionsSkipped: 0 }
     const c: Counts = { rows: 0, loops: 0, micros: 0, startupMicros: 0, rejected: 0, reads }
     counts.set(operator, c)
@@ -83,7 +85,7 @@ export function instrument(roots: readonly Operator[], clock?: Clock, timing = t
       const lookUp = own.lookUp.bind(own)
       own.lookUp = (x, ...rest) => {
         const rows = timed(() => lookUp(x, ...rest), x)
-        if (!isDry(x)) c.loops += rows - 1
+        if (!isDry(x)) for (const one of [...above, c]) one.loops += rows - 1
         return rows
       }
     }
@@ -96,10 +98,10 @@ export function instrument(roots: readonly Operator[], clock?: Clock, timing = t
       return skipped
     }
     countRejected(own, c)
-    if (operator instanceof Replanning) operator.onReplace = wrap
+    if (operator instanceof Replanning) operator.onReplace = (plan) => wrap(plan)
     if (operator instanceof Sort) operator.reports = true
     if (operator instanceof Gather) operator.analyze = timing ? 'timing' : 'rows'
-    for (const input of operator.possibleInputs()) wrap(input)
+    for (const input of operator.possibleInputs()) wrap(input, operator instanceof OneInput ? [...above, c] : [])
   }
   for (const root of roots) wrap(root)
   return { of: (operator) => counts.get(operator) }

@@ -402,6 +402,10 @@ export function planLimit(scope: PlanScope, input: Operator, order: readonly Sor
   const offset = query.offset === undefined ? undefined : compile(scope, query.offset).eval
   const most = query.limit === undefined ? Number.POSITIVE_INFINITY : rowsAsked(query.limit)
   const limit = query.withTies && count ? withTies(scope, input, order, count, offset) : new Limit(input, count, offset)
+  const given = query.limit?.kind === 'func' && query.limit.args.length === 1 ? query.limit.args[0] : query.limit
+  if (limit instanceof Limit)
+    limit.isFixed =
+      offset === undefined && hasSteadyLimit(scope) && (given?.kind === 'const' || given?.kind === 'param')
   limit.estimate = limited(most, rowsAsked(query.offset))
   return limit
 }

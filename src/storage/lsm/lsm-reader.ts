@@ -157,7 +157,10 @@ export class LsmReader {
     if (last && file.slots[block] === undefined && !this.#mayHave(file)) return -1
     let run = found.block(file, block)
     if (run === undefined) return WAIT
-    const only = run.single(view, 0, length)
+    const { view: firstKeys, keyStart } = file.index
+    const isNumbered =
+      run.isNumbered(length) && compareAt(firstKeys, keyStart[block], run.prefix, view, 0, run.prefix) === 0
+    const only = isNumbered ? run.numbered(view, length) : run.single(view, 0, length)
     if (only >= 0 && run.timestampOf(only) <= at) return this.#inBlock(run, only, length, found)
     let i = run.lowerBound(view, 0, length, at)
     if (i === run.count) {
@@ -185,7 +188,7 @@ export class LsmReader {
     found.loaded = undefined
     if ((run.infoOf(i) & deletionBit) !== 0) return END
     const { columns } = run
-    if (columns !== undefined && found.acceptsColumns && !columns.exceptions?.[i]) {
+    if (columns !== undefined && found.acceptsColumns && !(run.hasExceptions && columns.exceptions![i])) {
       found.slab = run
       found.keyStart = run.start[i]
       found.valueStart = i

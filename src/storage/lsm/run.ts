@@ -37,6 +37,8 @@ export class Run implements Slab {
   /** In row blocks: where the directory begins in `view`, so that one entry is read without going to each column. */
   directory = 0
   columns: StoredColumns | undefined = undefined
+  /** Whether `columns` has exceptions, which saves a point read a cache miss. */
+  hasExceptions = false
   /** Set by those who read a cached block, for the cache to know. */
   used = false
   /** Whether a reader has taken the block since it was decoded. */
@@ -161,6 +163,20 @@ export class Run implements Slab {
     }
     if (this.evenKeys !== keyLength && (this.infoOf(low) & keyLengthMask) !== keyLength) return -1
     return compareAt(view, this.startOf(low), keyLength, key, keyStart, keyLength) === 0 ? low : -1
+  }
+
+  /**
+   * As `single`, for a key that begins with the block's prefix. Numbered rows are found by arithmetic, without a cache miss in the block.
+   */
+  numbered(key: DataView, keyLength: number): number {
+    const offset = keyWord(key, 0, keyLength, this.prefix) - (this.firstWord >>> 0)
+    const i = (offset * (this.count - 1)) / ((this.lastWord >>> 0) - (this.firstWord >>> 0))
+    return i >= 0 && i < this.count && (i | 0) === i ? i | 0 : -1
+  }
+
+  /** Whether `numbered` finds keys of this length: the words are evenly spaced, and hold all bytes after the prefix. */
+  isNumbered(keyLength: number): boolean {
+    return this.isEvenlySpaced && this.evenKeys === keyLength && keyLength <= this.prefix + 4
   }
 
   /** Where the key would be if the block's words were spread evenly; -1 if its word is outside them. */

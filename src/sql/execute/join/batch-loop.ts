@@ -8,7 +8,6 @@ import type { Execution, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
 import { type Condition, Filter, union } from '../operators/basic.ts'
 import { LateRegisters } from '../operators/rename.ts'
-import { IndexScan } from '../scan/index-scan.ts'
 import { FunctionScan } from '../scan/sources.ts'
 import type { Batch } from '../vector/batch.ts'
 import { BatchReader, RowCursor } from '../vector/rows.ts'
@@ -67,13 +66,13 @@ export class BatchLoop extends NestedLoop {
   protected requireWith(needed: ReadonlySet<number>, left: ReadonlySet<number>): void {
     this.#needed = union(needed, this.#needed ?? needed)
     this.requireSides(this.#needed, left, new Set())
+    if (this.#matcher instanceof IndexMatcher) this.#matcher.claim(false)
     this.#matcher = this.#output = undefined
   }
   override get hasBatches(): boolean {
     if (this.#needed === undefined) return false
     if (this.#matcher === undefined) {
       this.#matcher = this.#options.isOrderVisible() ? null : this.#makeMatcher()
-      if (this.right instanceof IndexScan) this.right.isLookedUp = this.#matcher instanceof IndexMatcher
       if (this.left instanceof Lookahead) this.left.isBypassed = this.#matcher !== null
       if (this.#matcher !== null) this.#reader = new BatchReader(this.left, new Set(this.leftKept), () => false, this)
     }

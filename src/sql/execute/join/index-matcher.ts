@@ -1,19 +1,41 @@
-/** The index nested loop join over batches: one scan looks up the keys of many left rows, and its matches stay vectors. */
+/**
+ * The index nested loop join over batches: one scan looks up the keys of many left rows, and its matches stay vectors.
+ * The scan may stop after some matches of each row: for the LIMIT of a LATERAL subquery, or after one in a semi or anti join.
+ */
 import { END, probe, ROW, type Step } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
-import type { Execution } from '../execution.ts'
+import type { Execution, Operator } from '../execution.ts'
+import { Filter, Limit, limitOf, Project } from '../operators/basic.ts'
+import type { OneInput } from '../operators/one-input.ts'
+import { Rename } from '../operators/rename.ts'
 import { IndexScan } from '../scan/index-scan.ts'
 import { Arena } from '../vector/arena.ts'
 import { Batch, Selection } from '../vector/batch.ts'
 import { entryPosition } from '../vector/stored-batch.ts'
+import { type Expression, isPlain } from '../vector/term.ts'
 import { constantVector, newValues, takeIntegers, type Vector, valueVector } from '../vector/vector.ts'
 import type { Matcher } from './batch-loop.ts'
 import type { NestedLoop } from './join.ts'
+
+/**
+ * Returns the operator below a subquery's LIMIT, and that limit. The operators above it must treat each row by itself.
+ * @param mayFail whether they may raise an error
+ */
+function belowLimit({ right, type }: NestedLoop, mayFail: boolean): [input: Operator, limit?: Limit] {
+  const isSafe = (expressions: readonly Expression[]): boolean => mayFail || expressions.every(isPlain)
+  for (let at = right; ; at = (at as OneInput).input) {
+    if (at instanceof Limit && at.isFixed) return [at.input, at]
+    const tests = at instanceof Filter && type !== 'semi' && type !== 'anti' ? at.condition.tests : undefined
+    const expressions = at instanceof Project && at.isVectorized ? at.computations : at instanceof Rename ? [] : tests
+    if (expressions === undefined || !isSafe(expressions)) return [right]
+  }
+}
 
 export class IndexMatcher implements Matcher {
   batch: Batch | undefined = undefined
   readonly #loop: NestedLoop
   readonly #scan: IndexScan
+  readonly #limit: Limit | undefined
   readonly #uses: readonly number[]
   readonly #arena = new Arena()
   /** The slice, the rows that were taken of it, and the first of them after the last match. */
@@ -28,22 +50,33 @@ export class IndexMatcher implements Matcher {
 
   /** Returns undefined unless the loop's right side is an index scan that may read all matches of many rows ahead. */
   static of(loop: NestedLoop, uses: readonly number[]): IndexMatcher | undefined {
-    const { type, right } = loop
-    if (!(right instanceof IndexScan) || !right.takesOuterBatches) return undefined
-    const { unique, batch, vectorize } = right.options
+    const { type } = loop
+    // After an error, the unmatched rows before it would be unknown.
+    const mayFail = type !== 'left' && type !== 'anti'
+    const [scan, limit] = belowLimit(loop, mayFail)
+    if (!(scan instanceof IndexScan) || !scan.takesOuterBatches) return undefined
+    const { unique, batch, vectorize } = scan.options
     const filter = batch ?? vectorize?.()
-    if (!filter?.whole || ((type === 'semi' || type === 'anti') && !unique)) return undefined
-    // After an error in the filter, the unmatched rows before it would be unknown.
-    if ((type === 'left' || type === 'anti') && filter.mayFail) return undefined
+    const stopsEarly = limit !== undefined || type === 'semi' || type === 'anti'
+    if (!filter?.whole || (stopsEarly && !unique && scan.options.filter !== undefined)) return undefined
+    if (filter.mayFail && !mayFail) return undefined
     probe('batchedLookups')
-    right.options.batch = filter
-    return new IndexMatcher(loop, right, uses)
+    scan.options.batch = filter
+    return new IndexMatcher(loop, scan, limit, uses)
   }
 
-  private constructor(loop: NestedLoop, scan: IndexScan, uses: readonly number[]) {
+  private constructor(loop: NestedLoop, scan: IndexScan, limit: Limit | undefined, uses: readonly number[]) {
     this.#loop = loop
     this.#scan = scan
+    this.#limit = limit
     this.#uses = uses
+    this.claim(true)
+  }
+
+  /** Tells the right side whether this matcher drives it. */
+  claim(isDriven: boolean): void {
+    this.#scan.isLookedUp = isDriven
+    if (this.#limit !== undefined) this.#limit.isPerLookup = isDriven
   }
 
   get waiting(): number {
@@ -52,9 +85,14 @@ export class IndexMatcher implements Matcher {
 
   start(x: Execution, left: Batch): number {
     const scan = this.#scan
-    scan.expect(Math.max(this.#loop.rowGoal, this.#loop.rows))
-    scan.open(x)
-    this.#taken = scan.lookUp(x, left, this.#uses)
+    const { type, right, rowGoal, rows } = this.#loop
+    const most = Math.min(
+      limitOf(this.#limit?.count, x, 'LIMIT') ?? Infinity,
+      type === 'semi' || type === 'anti' ? 1 : Infinity,
+    )
+    scan.expect(Math.max(rowGoal, rows))
+    right.open(x)
+    this.#taken = scan.lookUp(x, left, this.#uses, most)
     this.#left = left
     this.#next = this.#at = this.#matches = 0
     this.#hasEnded = false
@@ -78,7 +116,7 @@ export class IndexMatcher implements Matcher {
       if (!keepsUnmatched) this.#next = rows[count - 1] + 1
       if (count === 0) continue
       const left = new Selection(this.#left!, rows, count, arena)
-      const right = this.#hasEnded ? undefined : this.#scan.batch
+      const right = this.#hasEnded ? undefined : this.#loop.right.batch
       const isPadded = right === undefined || count !== this.#matches || matches?.subarray(0, count).includes(-1)
       this.batch =
         type === 'semi' || type === 'anti'
@@ -90,12 +128,13 @@ export class IndexMatcher implements Matcher {
 
   #readMatches(x: Execution): Step {
     const scan = this.#scan
-    const step = scan.nextBatch(x)
+    const { right } = this.#loop
+    const step = right.nextBatch(x)
     this.#hasEnded = step === END
     this.#at = this.#matches = 0
     if (step !== ROW) return step
-    const { count, arena } = scan.batch!
-    const entries = scan.batch!.column(entryPosition)
+    const { count, arena } = right.batch!
+    const entries = right.batch!.column(entryPosition)
     const owners = (this.#owners = arena.integers())
     for (let i = 0; i < count; i++) owners[i] = scan.outerRowOf(entries.valueAt(i))
     this.#matches = count

@@ -162,10 +162,11 @@ export interface Computation extends Expression {
 /** Computes expressions into registers. */
 export class Project extends OneInput {
   readonly computations: readonly Computation[]
+  /** Whether it computes batches if its input has them. */
+  readonly isVectorized: boolean
   readonly #evals: readonly Eval[]
   readonly #registers: readonly number[]
   readonly #suspends: boolean
-  readonly #isVectorized: boolean
   /** The computation that suspended; those before it have been made and do not begin again: they may have had effects. */
   #at = -1
   /** The input's rows beyond the row goal, and the rows so far. */
@@ -185,7 +186,7 @@ export class Project extends OneInput {
     this.#registers = computations.map((c) => c.register)
     this.#suspends = computations.some((c) => c.suspends)
     const isIndependent = (c: Computation): boolean => !this.#registers.some((register) => c.uses.has(register))
-    this.#isVectorized =
+    this.isVectorized =
       computations.length <= knobs.maxVectorOperations &&
       computations.every((c) => c.term !== undefined && isIndependent(c))
   }
@@ -208,7 +209,7 @@ export class Project extends OneInput {
     super.close(x)
   }
   override get hasBatches(): boolean {
-    return this.#isVectorized && this.input.hasBatches
+    return this.isVectorized && this.input.hasBatches
   }
   override nextBatch(x: Execution): Step {
     const step = this.#rest === undefined ? this.input.nextBatch(x) : ROW
@@ -254,6 +255,10 @@ export class Project extends OneInput {
 export class Limit extends OneInput {
   readonly count: Eval | undefined
   readonly offset: Eval | undefined
+  /** Whether it has no offset, and a count that is the same for all outer rows. */
+  isFixed = false
+  /** Set if the index scan below applies it to each outer row of a batch (../join/index-matcher.ts). */
+  isPerLookup = false
   /** Returns how many rows are skipped, and how many given. */
   readonly #bounds: (x: Execution) => number[]
   protected remaining = 0
@@ -289,7 +294,8 @@ export class Limit extends OneInput {
     return this.input.hasBatches
   }
   override nextBatch(x: Execution): Step {
-    if (!this.#started) this.#start(x)
+    if (this.isPerLookup) this.remaining = Number.POSITIVE_INFINITY
+    else if (!this.#started) this.#start(x)
     while (this.remaining > 0) {
       const step = this.input.nextBatch(x)
       if (step !== ROW) return step

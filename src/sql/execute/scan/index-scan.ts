@@ -101,8 +101,9 @@ export class IndexScan extends BatchedScan {
    * Makes an open scan return the matches of many outer rows, in their order. Returns how many of the first rows it has taken: it stops
    * before one whose bounds fail or suspend, and throws if that is the first.
    * @param uses the outer registers that the scan reads
+   * @param most the matches of each row, before any filter
    */
-  lookUp(x: Execution, outer: Batch, uses: readonly number[]): number {
+  lookUp(x: Execution, outer: Batch, uses: readonly number[], most: number): number {
     const loader = new RowLoader(outer, this.onOpen ? uses : uses.filter((one) => this.options.range.uses.has(one)))
     const spans: KeySpan[] = []
     const outerRows: number[] = []
@@ -111,7 +112,7 @@ export class IndexScan extends BatchedScan {
       for (; row < outer.count; row++) {
         const [span] = this.#spansOf(loader.load(x, row))
         this.onOpen?.(x)
-        if (span !== undefined) outerRows[spans.push(span) - 1] = row
+        if (span !== undefined && most > 0) outerRows[spans.push(span) - 1] = row
       }
     } catch (error) {
       if (row === 0) throw error
@@ -120,6 +121,7 @@ export class IndexScan extends BatchedScan {
     this.#spans = spans
     this.#limit = this.rowGoal < knobs.maxIndexScanEntries ? this.firstBatch : knobs.maxIndexScanEntries
     this.#cursor = this.#lookups = new LookupCursor(x, this, spans)
+    this.#lookups.entriesPerSpan = most
     this.setOuter(outer, uses)
     return row
   }

@@ -27,11 +27,15 @@ export class SpanCursor implements ScanCursor {
   /** The spans in the order of the scan, and the number of those that have been begun. */
   readonly spans: readonly KeySpan[]
   at = 0
+  /** Limit: the entries that are returned of each span. */
+  entriesPerSpan = Number.POSITIVE_INFINITY
   protected readonly x: Execution
   protected readonly scan: Scan
   /** Set where other nodes lead. A missing key or span is then fetched together with those after it. */
   protected readonly isRemote: boolean
   #cursor: ScanCursor | undefined = undefined
+  /** The entries that the current span may still return. */
+  #remaining = 0
   #blocker: Execution['blocker'] = undefined
 
   constructor(x: Execution, scan: Scan, spans: readonly KeySpan[]) {
@@ -60,14 +64,18 @@ export class SpanCursor implements ScanCursor {
         if (this.at === spans.length) return END
         if (!isFirst && x.tick()) return YIELD
         const { merges, reverse } = this.scan.options
-        if (this.isRemote && spans.length > 1 && x.tx.want({ span: spans[this.at], reverse, limit: wanted }))
-          for (const span of this.laterSpans()) x.tx.want({ span, reverse, limit: wanted })
+        this.#remaining = this.entriesPerSpan
+        const most = Math.min(wanted, this.#remaining)
+        if (this.isRemote && spans.length > 1 && x.tx.want({ span: spans[this.at], reverse, limit: most }))
+          for (const span of this.laterSpans()) x.tx.want({ span, reverse, limit: most })
         this.#cursor = merges && spans.length > 1 ? this.#merge() : x.tx.cursor(spans[this.at], { reverse })
         this.at = merges ? spans.length : this.at + 1
       }
-      const step = this.#cursor.next(limit, acceptsColumns, acceptsColumns ? this.scan.columnsRead : undefined)
+      const columns = acceptsColumns ? this.scan.columnsRead : undefined
+      const step =
+        this.#remaining === 0 ? END : this.#cursor.next(Math.min(limit, this.#remaining), acceptsColumns, columns)
       if (step === WAIT) x.blocker = this.#cursor
-      if (step === ROW) this.batch = this.#cursor.batch
+      if (step === ROW) this.#remaining -= (this.batch = this.#cursor.batch).count
       if (step !== END) return step
       this.#cursor.close()
       this.#cursor = undefined

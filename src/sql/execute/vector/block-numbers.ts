@@ -3,7 +3,7 @@
  *
  * Adjacent rows are first widened by a native copy, which waits for many cache lines at once. Other rows are gathered.
  */
-import type { NumberColumn } from '../../../storage/index.ts'
+import type { NumberColumn, StringColumn } from '../../../storage/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import { touched } from './string-table.ts'
 
@@ -11,9 +11,18 @@ const widened = new Int32Array(batchCapacity)
 
 /** Estimate: so many values of a column share a cache line. */
 const valuesPerLine = 16
+/** Estimate: fewer rows lie in about the line that `prefetchRow` has read. */
+const minPrefetchedRows = 4
+
+/** Reads a row's value or its place, so that the processor waits for those of many blocks at once. */
+export function prefetchRow(column: NumberColumn | StringColumn, row: number): void {
+  const array = column.isNumbers ? column.values : (column.codes ?? column.bounds)
+  if (array !== undefined) touched[0] = array[row]
+}
 
 /** Reads about one value in each cache line, so that the processor waits for all lines at once. */
 function prefetch(values: ArrayLike<number>, places: Int32Array, from: number, to: number): void {
+  if (to - from < minPrefetchedRows) return
   const step = 1 + (((valuesPerLine * (to - from)) / values.length) | 0)
   let sum = 0
   for (let i = from; i < to; i += step) sum ^= values[places[i]]

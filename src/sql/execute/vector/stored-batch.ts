@@ -7,7 +7,7 @@ import {
   readCoefficient,
   readFixed,
 } from '../../../encoding/index.ts'
-import type { EntryBatch, Slab, StringColumn } from '../../../storage/index.ts'
+import type { EntryBatch, NumberColumn, Slab, StringColumn } from '../../../storage/index.ts'
 import { Numeric } from '../../types/number/numeric.ts'
 import { numericTypmod } from '../../types/number/numeric-type.ts'
 import { numericOid } from '../../types/oids.ts'
@@ -16,7 +16,7 @@ import { valueInCell } from '../scan/decoder.ts'
 import type { TableAccess } from '../tables.ts'
 import type { Arena } from './arena.ts'
 import { Batch } from './batch.ts'
-import { blockNumbers, keepWithin } from './block-numbers.ts'
+import { blockNumbers, keepWithin, prefetchRow } from './block-numbers.ts'
 import { codedVector, constantVector, newValues, numberVector, takeIntegers, Vector, valueVector } from './vector.ts'
 
 /** The register under which a batch has each row's position among the entries. */
@@ -96,6 +96,25 @@ export class StoredBatch extends Batch {
     return this.#places
   }
 
+  /**
+   * Returns each stretch's column: undefined for tuples, and null if the block is older than the column. The cache misses of
+   * short loops overlap, which scattered rows and the small blocks of wide tables depend on.
+   */
+  #columnsOf(column: number): (NumberColumn | StringColumn | null | undefined)[] {
+    const { access } = this.#source
+    const places = this.#locate()
+    const [slabs, ends] = [this.#slabs, this.#ends]
+    const out: (NumberColumn | StringColumn | null | undefined)[] = newValues(slabs.length)
+    for (let s = 0, layout = -1, position = -1; s < slabs.length; s++) {
+      const { columns } = slabs[s]
+      if (columns !== undefined && columns.layout !== layout)
+        position = access.positionsOf[access.layout((layout = columns.layout)).id][column - 1]
+      out[s] = columns && (position < 0 ? null : columns.column(position))
+    }
+    if (slabs.length > 2) for (let s = 0; s < slabs.length; s++) if (out[s]) prefetchRow(out[s]!, places[ends[s] - 1])
+    return out
+  }
+
   /** Returns the scale that a numeric column's type prescribes, or else 0. */
   scaleOf(register: number): number {
     const { type, typmod } = this.#source.access.descriptor.columns[(this.#source.columnOf(register) || 1) - 1] ?? {}
@@ -112,13 +131,15 @@ export class StoredBatch extends Batch {
     const column = this.#source.columnOf(register)
     if (!column) return undefined
     const places = this.#locate()
+    const columns = this.#columnsOf(column)
     const kept = arena.integers()
     let tuples: Vector | undefined
     let count = 0
     for (let s = 0, from = 0; s < this.#slabs.length; from = this.#ends[s++]) {
       const slab = this.#slabs[s]
       const to = this.#ends[s]
-      if (slab.columns === undefined) {
+      const stored = columns[s]
+      if (stored === undefined) {
         const vector = (tuples ??= numberVector('number', arena.numbers(), undefined, this.count, scale))
         for (let i = from; i < to;)
           if ((i = tupleNumbers(access, column, slab, places, i, to, vector, arena)) < 0) return undefined
@@ -126,8 +147,6 @@ export class StoredBatch extends Batch {
           if (vector.numbers[i] >= low && vector.numbers[i] <= high && !vector.nulls?.[i]) kept[count++] = rows[i]
         continue
       }
-      const position = access.positionsOf[access.layout(slab.columns.layout).id][column - 1]
-      const stored = position < 0 ? undefined : slab.columns.column(position)
       if (!stored?.isNumbers || stored.scale !== scale) return undefined
       if (stored.max >= low && stored.min <= high && low <= high)
         count = keepWithin(stored, low, high, places, rows, from, to, this.#areAdjacent(from, to), kept, count)
@@ -157,23 +176,23 @@ export class StoredBatch extends Batch {
     const { access } = this.#source
     const kind = access.types[column - 1].storage
     const places = this.#locate()
+    const columns = this.#columnsOf(column)
     const out = numberVector(numberKindOf(kind), arena.numbers(), undefined, count, kind === 'bytes' ? -1 : 0)
     for (let s = 0, from = 0; s < this.#slabs.length; from = this.#ends[s++]) {
       const slab = this.#slabs[s]
       const to = this.#ends[s]
-      if (slab.columns === undefined) {
+      const stored = columns[s]
+      if (stored === undefined) {
         for (let i = from; i < to;) {
           i = tupleNumbers(access, column, slab, places, i, to, out, arena)
           if (i < 0) return undefined
         }
         continue
       }
-      const position = access.positionsOf[access.layout(slab.columns.layout).id][column - 1]
-      if (position < 0) {
+      if (stored === null) {
         if (!fillMissing(access.missing[column - 1], from, to, out, arena)) return undefined
         continue
       }
-      const stored = slab.columns.column(position)
       if (!stored.isNumbers || (kind === 'bytes' && !takeScale(out, stored.scale))) return undefined
       blockNumbers(stored, places, from, to, this.#areAdjacent(from, to), out.numbers)
       if (kind !== 'bytes' && (stored.scale > 0 || kind === 'f32')) unscale(out.numbers, from, to, stored.scale, kind)
@@ -188,6 +207,7 @@ export class StoredBatch extends Batch {
     const { count, arena } = this
     const { access } = this.#source
     const places = this.#locate()
+    const columns = this.#columnsOf(column)
     const entries = new Vector(count)
     const slabs: Slab[] = []
     const [starts, ends, codes] = [arena.integers(), arena.integers(), arena.integers()]
@@ -202,18 +222,17 @@ export class StoredBatch extends Batch {
     for (let s = 0, from = 0; s < this.#slabs.length; from = this.#ends[s++]) {
       const slab = this.#slabs[s]
       const to = this.#ends[s]
-      if (slab.columns === undefined) {
+      const stored = columns[s]
+      if (stored === undefined) {
         if (!tupleStrings(access, column, slab, places, from, to, entries, size, arena)) return undefined
         for (let i = from; i < to; i++) codes[i] = size++
         continue
       }
-      const position = access.positionsOf[access.layout(slab.columns.layout).id][column - 1]
-      if (position < 0) {
+      if (stored === null) {
         codes.fill(size, from, to)
         addMissing(access.missing[column - 1], entries, size, ++size, arena)
         continue
       }
-      const stored = slab.columns.column(position)
       if (stored.isNumbers) return undefined
       const { nulls, offset, bounds, codes: own } = stored
       const isShared = own !== undefined && stored.size <= codes.length

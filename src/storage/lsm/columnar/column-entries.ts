@@ -52,7 +52,7 @@ export function rebuildEntry(keys: Slab, keyStart: number, keyEnd: number, row: 
  * places, so those up to `limit` are copied at once, and their stretches need no further copy.
  */
 export function addStretch(out: SlabBatch, run: Run, from: number, to: number, limit: number): void {
-  if (!out.acceptsColumns || run.columns!.exceptions !== undefined) {
+  if (!out.acceptsColumns || run.hasExceptions) {
     for (let i = from; i < to; i++) addEntry(out, run, i)
     return
   }

@@ -171,6 +171,7 @@ function runOver(bytes: Uint8Array, view: DataView, parts: Parts, heap?: () => U
   )
   if (parts.words !== 0) run.words = new Uint32Array(buffer, byteOffset + parts.words, count)
   run.columns = new StoredColumns(bytes, view, run, heap)
+  run.hasExceptions = run.columns.exceptions !== undefined
   return run
 }
 

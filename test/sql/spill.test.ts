@@ -9,6 +9,8 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setKnobs } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
+import { KeptRows } from '../../src/sql/execute/operators/row-store.ts'
+import { RowSerializer } from '../../src/sql/execute/spill.ts'
 
 const rows = 10_000
 const queries = [
@@ -52,6 +54,10 @@ const queries = [
   'select id, s from t where (k, s) in (select id, s from t where n > 5)',
   'select id, s from t a where not exists (select from t b where b.id = nullif(a.k, 9) and b.s > a.s)',
   'select a.id, b.id as other, b.s from t a join t b on a.id % 3 = b.id % 2 and a.id = b.id',
+  // Columns of every representation, and keys whose two sides have different ones.
+  'select a.id, b.flag, b.price, b.ref, b.note, b.doc, b.big from t a left join typed b on a.id::numeric = b.price * 4',
+  'select a.id, b.note, b.flag from typed a full join typed b on a.ref = b.ref::text::uuid and a.big = b.big',
+  "select a.id, b.id as other, b.doc from typed a join typed b on a.note || '' = b.note and a.flag = b.flag",
   'select s, k % 7 as m from t except select s, k % 5 from t where id % 3 = 0',
   'select s from t except all select s from t where id < 3000',
   'select id, s from t intersect all select id, s from t where id > 5',
@@ -75,7 +81,10 @@ before(async () => {
        from generate_series(1, ${rows}) g`,
   )
   await db.script(`create table longer as select id * 3 + copy as id, k, s || copy as s from t, generate_series(0, 2) copy;
-    analyze t, longer`)
+    create table typed as select id, nullif(id % 3, 2) = 0 as flag, (nullif(id % 9000, 17) / 4.0)::numeric(9, 2) as price,
+      md5(nullif(id % 7000, 5)::text)::uuid as ref, nullif(s, rpad('name 9', 100)) || 'é' as note, jsonb_build_object('k', k) as doc,
+      id % 7000 * 1000000000000037::int8 as big from t;
+    analyze t, longer, typed`)
 })
 after(async () => {
   setKnobs()
@@ -97,6 +106,42 @@ for (const query of queries) {
     await requireNoFiles()
   })
 }
+
+test('a hash join spills vectors, and reads them back without decoding a cell', async (t) => {
+  const cells = t.mock.method(RowSerializer.prototype, 'readCell').mock
+  const blocks = t.mock.method(KeptRows.prototype, 'batchAt').mock
+  await db.query('checkpoint')
+  await db.script("set work_mem = '1MB'; set hash_mem_multiplier = 1; set lattice.statement_memory = '1GB'")
+  const { rows } = await db.query('select count(b.s)::int as c from longer a join longer b using (id)')
+  await db.query('reset hash_mem_multiplier')
+  assert.deepEqual(rows, [{ c: 30_000 }])
+  assert.ok(blocks.callCount() > 0 && blocks.callCount() < 1000, `${blocks.callCount()} batches`)
+  assert.ok(cells.callCount() < 3000, `${cells.callCount()} cells`)
+})
+
+for (const from of [
+  't a join t b on a.k::int = b.id',
+  't a left join t b on nullif(a.k, 9) = nullif(b.k, 11) and a.n < b.n',
+  't a join t b on a.s = b.s and nullif(a.id % 5, 0) = nullif(b.id % 4, 0) and a.n <> b.n',
+  't a left join t b on a.id::int8 = b.k and b.id > (select min(g) from generate_series(a.id % 2 + 4000, 4001) g)',
+  // Groups that span many batches and exceed the memory.
+  '(select * from t where id < 9) a left join t b on a.id % 4 = b.id % 3',
+  '(select * from t where id < 9) a left join t b on a.id % 4 = b.id % 3 and b.id > 9995 + a.id',
+  't a left join (select * from t where id < 0 + k - k) b on a.k = b.k',
+])
+  test(`a merge join returns the rows of a hash join: ${from}`, async () => {
+    const digest = `select count(*)::int as c, sum(hashtext((a.id, b.id, b.s)::text)::int8) as h from ${from}`
+    await db.script("set work_mem = '128kB'; set lattice.statement_memory = '1GB'")
+    const { rows: expected } = await db.query(digest)
+    await db.script("set enable_hashjoin = off; set enable_nestloop = off; set lattice.statement_memory = '1MB'")
+    try {
+      assert.match(JSON.stringify((await db.query(`explain ${digest}`)).rows), /Merge( Left)? Join/)
+      assert.deepEqual((await db.query(digest)).rows, expected)
+    } finally {
+      await db.script('reset enable_hashjoin; reset enable_nestloop')
+    }
+    await requireNoFiles()
+  })
 
 /** Files are removed behind the statement's answer. */
 async function requireNoFiles(): Promise<void> {

@@ -149,6 +149,8 @@ export interface PlanSettings {
   readonly adaptiveJoinRows: number
   /** work_mem, in bytes. */
   readonly workMemory: number
+  /** The same for a hash table. */
+  readonly hashMemory: number
   readonly disabled: ReadonlySet<PlanWay>
   /** What is written comes from elsewhere: triggers have been called there. */
   readonly replica: boolean

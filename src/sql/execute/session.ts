@@ -101,7 +101,7 @@ export interface ExecutionSession extends SystemSession, Participating {
   readonly cachedSettings: {
     readonly statementMemory: number
     readonly workMemory: number
-    readonly joinMemory: number
+    readonly hashMemory: number
     readonly isReplica: boolean
     readonly isDump: boolean
   }

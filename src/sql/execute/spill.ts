@@ -44,7 +44,7 @@ export class RowSerializer {
   write(values: readonly Value[], out: ByteWriter): void {
     const at = out.length
     out.u32(0)
-    for (let i = 0; i < values.length; i++) this.#writeCell(values[i], i, out)
+    for (let i = 0; i < values.length; i++) this.writeCell(values[i], i, out)
     out.u32At(at, out.length - at - 4)
   }
 
@@ -54,8 +54,8 @@ export class RowSerializer {
     out.u32(0)
     for (let i = 0; i < columns.length; i++) {
       const { bytes, nulls } = columns[i]
-      if (bytes === undefined || !this.#isLocal || nulls?.[row] || !isSameForm(bytes.type, this.types[i]))
-        this.#writeCell(columns[i].valueAt(row), i, out)
+      if (bytes === undefined || nulls?.[row] || !this.takesBytes(columns[i], i))
+        this.writeCell(columns[i].valueAt(row), i, out)
       else {
         out.u32(bytes.ends[row] - bytes.starts[row])
         out.words(bytes.slabs[row], bytes.starts[row], bytes.ends[row])
@@ -64,7 +64,12 @@ export class RowSerializer {
     out.u32At(at, out.length - at - 4)
   }
 
-  #writeCell(value: Value, column: number, out: ByteWriter): void {
+  /** Whether the vector's stored bytes can stand for the column's cells. */
+  takesBytes({ bytes }: Vector, column: number): boolean {
+    return bytes !== undefined && this.#isLocal && isSameForm(bytes.type, this.types[column])
+  }
+
+  writeCell(value: Value, column: number, out: ByteWriter): void {
     if (value === null || value === undefined || value instanceof OutOfLine)
       return out.u32(value instanceof OutOfLine ? carriedLength : 0xffffffff)
     const cell = out.length

@@ -97,7 +97,8 @@ const effective: Readonly<Record<string, string>> = {
   TimeZone: '',
   wal_sender_timeout: '',
   work_mem: 'Memory for a sort or hash table before it spills to disk',
-  hash_mem_multiplier: 'A hash join may take this many times `work_mem`, while memory is plentiful',
+  hash_mem_multiplier:
+    'The hash table of a join, a grouping or DISTINCT may take this many times `work_mem`, while memory is plentiful',
   ...Object.fromEntries(planWays.map((way) => [`enable_${way}`, '`off` adds 1e10 to the cost'])),
 }
 

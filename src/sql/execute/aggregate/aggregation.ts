@@ -57,7 +57,7 @@ export class Aggregation extends BatchOperator {
   #complete = 0
   /** The set whose groups are being returned. */
   #set = 0
-  #workMemory = 0
+  #hashMemory = 0
   /** The size at which groups spill. */
   #limit = 0
   #bytes = 0
@@ -118,8 +118,8 @@ export class Aggregation extends BatchOperator {
     this.#groups = this.#layouts.map((layout) => new Groups(x, layout))
     // A group that had no room could come gathered later, and would be there twice.
     const spills = keys.length > 0 && !sorted && gathering === undefined
-    this.#workMemory = x.session.cachedSettings.workMemory
-    this.#limit = spills ? this.#workMemory : Number.POSITIVE_INFINITY
+    this.#hashMemory = x.session.cachedSettings.hashMemory
+    this.#limit = spills ? this.#hashMemory : Number.POSITIVE_INFINITY
     this.#isReading = true
     this.#reader.open(x)
   }
@@ -161,7 +161,7 @@ export class Aggregation extends BatchOperator {
   /** Takes the next rows of the input. Returns ROW if there were some. */
   #read(x: Execution): Step {
     if (this.#suspends) for (const groups of this.#groups) for (const one of groups.aggregators) one.catchUp()
-    if (this.#bytes > this.#workMemory && this.#spillDistinct(x)) return WAIT
+    if (this.#bytes > this.#hashMemory && this.#spillDistinct(x)) return WAIT
     if (this.#pending === undefined) {
       const step = this.#reader.nextBatch(x)
       if (step !== ROW) return step

@@ -7,9 +7,10 @@ import { int4Oid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import type { Type } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
-import { HashDistinct, keyPart } from '../operators/distinct.ts'
+import { HashDistinct } from '../operators/distinct.ts'
 import { KeptRows, KeptScan } from '../operators/row-store.ts'
 import type { Arena } from '../vector/arena.ts'
+import { KeyRuns } from '../vector/key-runs.ts'
 import { firstRows, KeyTable } from '../vector/key-table.ts'
 import { numberVector, type Vector } from '../vector/vector.ts'
 import type { AggregateCall } from './calls.ts'
@@ -25,8 +26,8 @@ export class DistinctValues {
   /** Of the table's keys: the arguments, and the group if there are several. */
   readonly #types: readonly Type[]
   #seen: KeyTable | undefined
-  /** Of presorted rows: the last one's group and values. */
-  #last: string | undefined
+  /** Of presorted rows. */
+  #runs: KeyRuns | undefined
   #replay: HashDistinct | undefined
 
   constructor(x: Execution, call: AggregateCall, hasKeys: boolean) {
@@ -59,18 +60,15 @@ export class DistinctValues {
     const { argTypes, presorted } = this.#call
     const keys = vectors.slice(0, argTypes.length)
     let found = 0
-    if (presorted) {
-      for (let i = 0; i < count; i++) {
-        const key = groups[i] + keys.map((arg, k) => keyPart(arg.valueAt(i), argTypes[k])).join('')
-        if (key !== this.#last) rows[found++] = i
-        this.#last = key
-      }
-      return found
-    }
     const numbers = arena.numbers()
     for (let i = 0; i < count; i++) numbers[i] = groups[i]
     const ofGroups = numberVector('number', numbers, undefined, count)
     if (this.#types.length > keys.length) keys.push(ofGroups)
+    if (presorted) {
+      const equal = (this.#runs ??= new KeyRuns(this.#types)).equalKeys(keys, count, arena)
+      for (let i = 0; i < count; i++) if (equal[i] < keys.length) rows[found++] = i
+      return found
+    }
     const seen = (this.#seen ??= KeyTable.take(keys.length))
     if (this.deferred === undefined) {
       const known = seen.count

@@ -1,13 +1,5 @@
 /** The states of one aggregate call for all groups: doubles in one array where an accumulator exists, and objects otherwise. */
-import {
-  type Accumulator,
-  accumulatorOf,
-  addSquare,
-  carry,
-  exactSum,
-  overflowed,
-  type Wide,
-} from '../../functions/aggregate/accumulators.ts'
+import { type Accumulator, accumulatorOf, exactSum, type Wide } from '../../functions/aggregate/accumulators.ts'
 import { numericOf } from '../../types/number/numeric.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
@@ -79,14 +71,15 @@ export class ObjectStates implements States {
   }
 }
 
+/** Takes the rows from `from` on. Returns `count`, or the row of an unusual value. */
 type Loop = (
   acc: Float64Array,
-  wide: Wide,
   groups: Int32Array,
+  from: number,
   count: number,
   values: Float64Array,
   nulls: Uint8Array,
-) => void
+) => number
 
 const loops = new Map<Accumulator, Loop>()
 const someGroups = zeros.map((_, i) => i >> 4)
@@ -94,13 +87,13 @@ const someGroups = zeros.map((_, i) => i >> 4)
 function loopOf(accumulator: Accumulator): Loop {
   let loop = loops.get(accumulator)
   if (loop === undefined) {
-    const { initial, source: step, result } = accumulator
+    const { initial, source: step, isUnusual = 'false', result } = accumulator
     const load = initial.map((_, k) => `s${k} = acc[at + ${k}]`)
     const store = initial.map((_, k) => `acc[at + ${k}] = s${k}`)
     // A state stays in registers while its group repeats. Otherwise each row would wait for the store of the one before.
-    const source = `return function accumulate(acc, wide, groups, count, values, nulls) {
-      let at = groups[0] * ${initial.length}, ${load}
-      for (let i = 0; i < count; i++) {
+    const source = `return function accumulate(acc, groups, from, count, values, nulls) {
+      let i = from, at = groups[i] * ${initial.length}, ${load}
+      for (; i < count; i++) {
         if (nulls[i] !== 0) continue
         if (groups[i] * ${initial.length} !== at) {
           ${store}
@@ -108,12 +101,14 @@ function loopOf(accumulator: Accumulator): Loop {
           ${load}
         }
         const value = ${result === 'count' ? 0 : 'values[i]'}
+        if (${isUnusual}) break
         ${step}
       }
       ${store}
+      return i
     }`
-    loop = new Function('carry', 'overflowed', 'addSquare', source)(carry, overflowed, addSquare) as Loop
-    loop(fractions.slice(), new Map(), someGroups, fractions.length, fractions, noNulls)
+    loop = new Function(source)() as Loop
+    loop(fractions.slice(), someGroups, 0, fractions.length, fractions, noNulls)
     loops.set(accumulator, loop)
   }
   return loop
@@ -150,14 +145,17 @@ class DoubleStates implements States {
   add(groups: Int32Array, count: number, [arg]: readonly Vector[], arena: Arena): void {
     const { acc, wide } = this
     const accumulator = this.#accumulator
+    const stride = accumulator.initial.length
     if (accumulator.result === 'count') {
       const nulls = arg?.nullFlags(arena) ?? noNulls
       if (this.#groups === 1 && nulls === noNulls) acc[0] += count
-      else loopOf(accumulator)(acc, wide, groups, count, noValues, nulls)
-    } else if (arg.unbox(arena)) loopOf(accumulator)(acc, wide, groups, count, arg.numbers, arg.nulls ?? noNulls)
-    else {
+      else loopOf(accumulator)(acc, groups, 0, count, noValues, nulls)
+    } else if (arg.unbox(arena)) {
+      const [loop, { numbers, nulls = noNulls }] = [loopOf(accumulator), arg]
+      for (let i = 0; i < count && (i = loop(acc, groups, i, count, numbers, nulls)) < count; i++)
+        accumulator.take(acc, groups[i] * stride, wide, numbers[i])
+    } else {
       const values = arg.boxed()
-      const stride = accumulator.initial.length
       for (let i = 0; i < count; i++) if (values[i] !== null) accumulator.take(acc, groups[i] * stride, wide, values[i])
     }
   }

@@ -2,11 +2,11 @@
  * The hash join: the right side goes into a hash table, and batches of the left side probe it. A joined batch holds only the
  * positions of its rows on both sides. If the side that is read first is empty, the other may not be read at all.
  *
- * Not here: a table that outgrows its memory (join-batches.ts).
+ * Not here: a table that outgrows its memory (join-partitions.ts).
  */
 import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
-import type { Type, Value } from '../../types/type.ts'
+import type { Type } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import type { Condition } from '../operators/basic.ts'
 import { Arena } from '../vector/arena.ts'
@@ -18,8 +18,8 @@ import { isPlain } from '../vector/term.ts'
 import { constantVector } from '../vector/vector.ts'
 import { workOf } from '../work.ts'
 import { HashedRows } from './hashed-rows.ts'
-import { Join, type JoinKey, type JoinType, type KeyPart, keyValue, typeNames } from './join.ts'
-import { JoinBatches, type JoinSide } from './join-batches.ts'
+import { Join, type JoinKey, type JoinType, typeNames } from './join.ts'
+import { JoinPartitions, type JoinSide } from './join-partitions.ts'
 import { PeekingReader } from './peeking-reader.ts'
 
 export interface HashJoinOptions {
@@ -37,11 +37,7 @@ export interface HashJoinOptions {
   readonly level?: number
 }
 
-interface Side {
-  readonly reader: PeekingReader
-  readonly keys: readonly KeyPart[]
-  readonly types: readonly Type[]
-}
+type Side = JoinSide & { readonly reader: PeekingReader }
 
 export class HashJoin extends Join {
   readonly keys: readonly JoinKey[]
@@ -63,7 +59,7 @@ export class HashJoin extends Join {
   /** The left side is open, and its first batch waits for the table. */
   #hasPeeked = false
   #table: HashedRows | undefined
-  #partitions: JoinBatches | undefined
+  #partitions: JoinPartitions | undefined
   #limit = 0
   #bytes = 0
   /** The kept row of NULLs that stands for no match. It follows the right side's rows. */
@@ -101,6 +97,8 @@ export class HashJoin extends Join {
         reader: new PeekingReader(this[name], new Set(registers), isOrdered),
         keys,
         types: keys.map((k) => k.type),
+        registers,
+        keepsAll: name === 'left' ? this.#keepsLeft : this.#keepsRight,
       }
     }
     this.#left = sideOf('left', this.leftKept)
@@ -135,7 +133,7 @@ export class HashJoin extends Join {
     this.#table = new HashedRows(this.rightKept, this.keys.length)
     this.#phase = 'build'
     // Without keys all rows are equal: nothing would divide them.
-    this.#limit = this.spills ? x.session.cachedSettings.joinMemory : Number.POSITIVE_INFINITY
+    this.#limit = this.spills ? x.session.cachedSettings.hashMemory : Number.POSITIVE_INFINITY
     this.#right.reader.open(x)
   }
   override get joinedLeftRows(): number {
@@ -207,57 +205,26 @@ export class HashJoin extends Join {
 
   /** Hands the table's rows over to files. Returns false if they have to stay. */
   #divide(x: Execution): boolean {
-    const { type, leftKept, rightKept } = this
     const { typeOfRegister, level = 0 } = this.#options
-    const partitions = JoinBatches.begin(x, level, {
-      left: {
-        input: this.#hasPeeked ? this.#afterPeek() : this.#left.reader,
-        registers: leftKept,
-        keepAll: this.#keepsLeft,
-      },
-      right: { input: this.#right.reader, registers: rightKept, keepAll: this.#keepsRight },
+    const { rows } = this.#table!
+    this.#partitions = JoinPartitions.begin(x, level, {
+      left: this.#left,
+      right: this.#right,
+      first: rows,
+      hasPeeked: this.#hasPeeked,
       typeOfRegister,
-      keyOf: (side) => keyValue(x, (side === 'left' ? this.#left : this.#right).keys),
       join: (left, right, next) => {
-        const join = new HashJoin(type, left, right, { ...this.#options, level: next })
+        const join = new HashJoin(this.type, left, right, { ...this.#options, level: next })
         join.require(this.#needed)
         return join
       },
     })
-    if (partitions === undefined) return false
-    this.#partitions = partitions
+    if (this.#partitions === undefined) return false
     this.#phase = 'spilled'
-    const { rows } = this.#table!
+    this.#hasPeeked = false
+    this.#bytes -= rows.size
     this.#release(x)
-    for (let row = 0; row < rows.count; row++) {
-      rows.load(row, x.r)
-      const key = keyValue(x, this.#right.keys)
-      if (key === undefined && !this.#keepsRight) continue
-      partitions.take(
-        x,
-        key,
-        rightKept.map((register): Value => x.r[register]),
-      )
-    }
     return true
-  }
-
-  /** The left side's rows, from the batch that has been read already. */
-  #afterPeek(): JoinSide['input'] {
-    const { reader } = this.#left
-    const first = new RowCursor(this.leftKept)
-    first.start(reader.batch)
-    return {
-      open: () => {
-        this.#hasPeeked = false
-      },
-      next: (x) => {
-        if (first.at === first.count) return reader.next(x)
-        first.load(x, batchCapacity)
-        return ROW
-      },
-      close: (x) => reader.close(x),
-    }
   }
 
   /** Returns END if it has no rows yet. */

@@ -3,8 +3,8 @@ import { END, ROW, type Step } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { Arena } from '../vector/arena.ts'
-import { BareBatch, type Batch } from '../vector/batch.ts'
-import { JoinedBatch, RowStore } from '../vector/column-store.ts'
+import type { Batch } from '../vector/batch.ts'
+import { RowStore, storedRange } from '../vector/column-store.ts'
 import { BatchReader } from '../vector/rows.ts'
 
 export class PeekingReader extends BatchReader {
@@ -59,15 +59,8 @@ export class PeekingReader extends BatchReader {
     if (kept === undefined || this.#at === kept.count) return this.#resumes(x) ? super.nextBatch(x) : END
     this.#arena.advance()
     const count = Math.min(batchCapacity, kept.count - this.#at)
-    const rows = this.#arena.integers()
-    for (let i = 0; i < count; i++) rows[i] = this.#at++
-    this.batch = new JoinedBatch(new BareBatch(count, this.#arena, x.r), kept, rows, this.#arena)
-    return ROW
-  }
-
-  override next(x: Execution): Step {
-    if (this.#kept === undefined || this.#at === this.#kept.count) return this.#resumes(x) ? super.next(x) : END
-    this.#kept.load(this.#at++, x.r)
+    this.batch = storedRange(kept, this.#at, count, this.#arena, x.r)
+    this.#at += count
     return ROW
   }
 

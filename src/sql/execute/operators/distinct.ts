@@ -64,7 +64,7 @@ export class HashDistinct extends BatchOperator {
   open(x: Execution): void {
     this.#release(x)
     this.#seen = KeyTable.take(this.columns.length)
-    this.#limit = x.session.cachedSettings.workMemory
+    this.#limit = x.session.cachedSettings.hashMemory
     this.#reader.open(x)
   }
   nextBatch(x: Execution): Step {

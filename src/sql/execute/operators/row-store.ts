@@ -4,9 +4,8 @@
  *   │ block │ block │ … │ block │ newest rows │
  *     file, read where asked      memory
  *
- * An owner adds either rows or vectors, and reads either. Whoever asks for a row whose block is not there waits for it and asks again.
- *
- * Not here: what is done with the rows (window.ts, join.ts, basic.ts, sources.ts).
+ * An owner adds either rows or vectors, and reads either. Blocks are stored by column (../vector/spilled-columns.ts).
+ * A reader waits for a block that is not in memory, and then asks again.
  */
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
@@ -16,9 +15,10 @@ import { rowBytes } from '../../types/value-bytes.ts'
 import { type Account, type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { RowSerializer, type SpillSpace } from '../spill.ts'
 import { Arena } from '../vector/arena.ts'
-import { BareBatch, type Batch } from '../vector/batch.ts'
-import { ColumnStore, JoinedBatch } from '../vector/column-store.ts'
+import type { Batch } from '../vector/batch.ts'
+import { ColumnStore, storedRange } from '../vector/column-store.ts'
 import { batchRows } from '../vector/rows.ts'
+import { readColumns, readRowBytes, writeColumns } from '../vector/spilled-columns.ts'
 import { type Vector, valueVector } from '../vector/vector.ts'
 
 /** Thrown by `valueAt` where a row's block must be read first. */
@@ -29,10 +29,9 @@ interface Block {
   readonly count: number
   readonly position: number
   readonly bytes: number
-  /** Decoded, and what they take. */
-  rows: Value[][] | undefined
+  /** Set while it is in memory, where it takes `memory` bytes. */
   columns: readonly Vector[] | undefined
-  memory: number
+  readonly memory: number
   /** When it was last asked for. */
   used: number
 }
@@ -42,6 +41,8 @@ const leastBlocks = 8
 
 export class KeptRows {
   count = 0
+  /** Whether rows have come as vectors. */
+  hasVectors = false
   /** Bytes that are accounted for. */
   #bytes = 0
   readonly #types: readonly (Type | undefined)[] | undefined
@@ -80,6 +81,7 @@ export class KeptRows {
 
   /** Takes `count` rows by column; raises out_of_memory. */
   append(x: Account, vectors: readonly Vector[], count: number, arena: Arena): void {
+    this.hasVectors = true
     const columns = (this.#columns ??= vectors.map(() => new ColumnStore()))
     let bytes = 0
     for (let k = 0; k < columns.length; k++) {
@@ -102,12 +104,11 @@ export class KeptRows {
 
   #spill(x: Account, serializer: RowSerializer): void {
     const [rows, columns] = [this.#newest, this.#columns]
-    const rowAt = (i: number): Value[] => columns?.map((column) => column.valueAt(i)) ?? rows[i]
     this.#newest = []
     this.#columns = undefined
     const { spill } = x.session
     const bytes = this.#bytes - this.#loaded.reduce((n, block) => n + block.memory, 0)
-    this.#waiting = this.#write(rowAt, this.count - this.#written, serializer, spill).then(
+    this.#waiting = this.#write(rows, columns, this.count - this.#written, serializer, spill).then(
       () => {
         this.#waiting = undefined
         if (this.#closed) this.#remove(spill)
@@ -134,9 +135,15 @@ export class KeptRows {
       if (this.#columns === undefined) return this.#newest[at]
       return this.#columns.map((column) => column.valueAt(at))
     }
+    const block = this.#loadedBlock(x, row)
+    return block?.columns?.map((column) => column.valueAt(row - block.first))
+  }
+
+  /** Returns the block of a written row, or undefined while it is being read. */
+  #loadedBlock(x: Account, row: number): Block | undefined {
     const block = this.#blockOf(row)
     block.used = ++this.#uses
-    if (block.rows !== undefined) return block.rows[row - block.first]
+    if (block.columns !== undefined) return block
     if (!this.waiting) {
       this.#evict(x)
       this.#waiting = this.#read(x, block).then(
@@ -164,32 +171,21 @@ export class KeptRows {
    * again. So whoever asks must have changed nothing that doing it twice would spoil.
    */
   valueAt(x: Account, row: number, column: number): Value {
-    if (row >= this.#written && this.#columns !== undefined) return this.#columns[column].valueAt(row - this.#written)
-    const found = this.find(x, row)
-    if (found === undefined) throw notHere
-    return found[column]
+    const at = row - this.#written
+    if (at >= 0 && this.#columns !== undefined) return this.#columns[column].valueAt(at)
+    if (at >= 0 && at < this.#newest.length) return this.#newest[at][column]
+    const block = at < 0 ? this.#loadedBlock(x, row) : undefined
+    if (block === undefined) throw notHere
+    return block.columns![column].valueAt(row - block.first)
   }
 
   /** Returns appended rows from `row` on, at least one and at most `most`, with column k in `registers[k]`. Otherwise as `find`. */
   batchAt(x: Execution, row: number, most: number, registers: readonly number[], arena: Arena): Batch | undefined {
-    let [columns, first, end]: [readonly Vector[] | undefined, number, number] = [
-      this.#columns,
-      this.#written,
-      this.count,
-    ]
-    if (row < first) {
-      if (this.find(x, row) === undefined) return undefined
-      const block = this.#blockOf(row)
-      const rows = block.rows!
-      columns = block.columns ??= rows[0].map((_, k) => valueVector(rows.map((values) => values[k])))
-      first = block.first
-      end = first + block.count
-    }
-    if (columns === undefined) return undefined
-    const count = Math.min(most, end - row)
-    const positions = arena.integers()
-    for (let i = 0; i < count; i++) positions[i] = row - first + i
-    return new JoinedBatch(new BareBatch(count, arena, x.r), { registers, columns }, positions, arena)
+    const newest = { columns: this.#columns, first: this.#written, count: this.count - this.#written }
+    const block = row < this.#written ? this.#loadedBlock(x, row) : newest
+    if (block?.columns === undefined) return undefined
+    const { columns, first, count } = block
+    return storedRange({ registers, columns }, row - first, Math.min(most, first + count - row), arena, x.r)
   }
 
   close(x: Account): void {
@@ -224,29 +220,32 @@ export class KeptRows {
     else x.shrink(-bytes)
   }
 
+  /** @param columns the rows, if they came as vectors */
   async #write(
-    rowAt: (i: number) => Value[],
+    rows: readonly Value[][],
+    columns: readonly Vector[] | undefined,
     count: number,
     serializer: RowSerializer,
     spill: SpillSpace,
   ): Promise<void> {
     this.#file ??= await spill.create()
     const out = new ByteWriter(knobs.rowStoreBlockBytes * 2)
-    let first = this.#written
-    for (let i = 0, memory = 0; i < count; i++) {
-      const row = rowAt(i)
-      serializer.write(row, out)
-      // Narrow rows take far more memory when they are read than on disk.
-      memory += rowBytes(row)
-      if (out.length < knobs.rowStoreBlockBytes && memory < 2 * knobs.rowStoreBlockBytes && i < count - 1) continue
-      memory = 0
-      const block = { first, count: this.#written + i + 1 - first, position: this.#fileBytes, bytes: out.length }
+    for (let from = 0, to = 0; from < count; from = to) {
+      let memory = 0
+      for (; to < count && memory < 2 * knobs.rowStoreBlockBytes; to++)
+        memory += columns ? readRowBytes(columns, to) : rowBytes(rows[to])
+      out.reset()
+      if (columns !== undefined) writeColumns(columns, from, to, serializer, out)
+      else {
+        const own = rows.slice(from, to)
+        const vectors = serializer.types.map((_, k) => valueVector(own.map((row) => row[k])))
+        writeColumns(vectors, 0, own.length, serializer, out)
+      }
+      const block = { first: this.#written + from, count: to - from, position: this.#fileBytes, bytes: out.length }
       await this.#file.write(out.buffer, 0, out.length, this.#fileBytes)
       if (this.#closed) return
-      this.#blocks.push({ ...block, rows: undefined, columns: undefined, memory: 0, used: 0 })
+      this.#blocks.push({ ...block, columns: undefined, memory, used: 0 })
       this.#fileBytes += out.length
-      first += block.count
-      out.reset()
     }
     this.#written += count
   }
@@ -256,17 +255,9 @@ export class KeptRows {
     await this.#file!.read(bytes, 0, block.bytes, block.position)
     if (this.#closed) return
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-    const rows: Value[][] = []
-    let memory = 0
-    for (let at = 0; at < bytes.length; at += 4 + view.getUint32(at)) {
-      const row = this.#serializer!.read(bytes, view, at)
-      memory += rowBytes(row)
-      rows.push(row)
-    }
-    block.rows = rows
-    block.memory = memory
+    block.columns = readColumns({ bytes, view }, block.count, this.#serializer!)
     this.#loaded.push(block)
-    this.#account(x, memory)
+    this.#account(x, block.memory)
   }
 
   /** Makes room for one more block, taking from those that were not asked for longest. */
@@ -278,7 +269,7 @@ export class KeptRows {
       const block = loaded[oldest]
       loaded[oldest] = loaded[loaded.length - 1]
       loaded.pop()
-      block.rows = block.columns = undefined
+      block.columns = undefined
       this.#account(x, -block.memory)
     }
   }
@@ -355,6 +346,9 @@ export class KeptScan extends KeptReader {
   constructor(kept: KeptRows, registers: readonly number[]) {
     super(registers)
     this.kept = kept
+  }
+  override get hasBatches(): boolean {
+    return this.kept.hasVectors
   }
   protected reach(_x: Execution, row: number): KeptRows | Step {
     return row < this.kept.count ? this.kept : END

@@ -31,7 +31,7 @@ export function rowOrder(keys: readonly SortKey[], positions: readonly number[])
 
 export type CellOrder = (a: Value, b: Value) => number
 
-export function cellOrder(key: SortKey): CellOrder {
+export function cellOrder(key: Omit<SortKey, 'register' | 'text'>): CellOrder {
   const sign = key.descending ? -1 : 1
   const nullSign = key.nullsFirst ? -1 : 1
   const { type } = key

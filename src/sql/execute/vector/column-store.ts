@@ -1,8 +1,9 @@
 /** A column that an operator keeps: numbers and stored bytes stay as they are, as long as all its vectors agree. */
 import { ByteWriter, OutOfLine } from '../../../encoding/index.ts'
+import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { Arena } from './arena.ts'
-import { Batch, Selection } from './batch.ts'
+import { BareBatch, Batch, Selection } from './batch.ts'
 import { constantVector, newValues, takeIntegers, Vector } from './vector.ts'
 
 /** Estimate: fewer values are kept in a plain array, which is cheaper to allocate than a typed one. */
@@ -162,6 +163,19 @@ export class RowStore {
 interface Columns {
   readonly registers: readonly number[]
   readonly columns: readonly Vector[]
+}
+
+/** Returns `count` kept rows from `first` on. @param outer the execution's registers */
+export function storedRange(
+  store: Columns,
+  first: number,
+  count: number,
+  arena: Arena,
+  outer: readonly Value[],
+): Batch {
+  const rows = arena.integers()
+  for (let i = 0; i < count; i++) rows[i] = first + i
+  return new JoinedBatch(new BareBatch(count, arena, outer), store, rows, arena)
 }
 
 /** Kept rows beside the rows of a batch. */

@@ -16,6 +16,7 @@ import type { Vector } from './vector.ts'
 
 /** Format: the code of NULL. String n has n + 2 times this, and an unknown one minus this. */
 export const nullCode = 2 ** 900
+const perString = 1 / nullCode
 /** Limit: distinct decimals below this are distinct doubles. */
 const maxCoefficient = 1e15
 /** Limit: the largest power of ten that is an exact double. */
@@ -33,11 +34,31 @@ export function isUuid(type: Type): boolean {
   return type.kind === 'd' ? isUuid((type as DomainType).baseType) : type.oid === uuidOid
 }
 
+type Strings = Pick<StringTable, 'count' | 'size' | 'clear' | 'prefetch' | 'numberOf'>
+
+/** Numbers each string by its hash, and keeps none. */
+export const stringHashes: Strings = {
+  count: 0,
+  size: 0,
+  clear: () => true,
+  prefetch: () => {},
+  numberOf: (slab, start, end, _adds, hash = hashOf(slab, start, end)) => hash >>> 2,
+}
+
 export class KeyCodes {
-  #strings: StringTable | undefined = undefined
+  #strings: Strings | undefined
+
+  /** @param strings `stringHashes` if codes of unequal values may be equal too */
+  constructor(strings?: Strings) {
+    this.#strings = strings
+  }
 
   get size(): number {
     return this.#strings?.size ?? 0
+  }
+
+  get stringCount(): number {
+    return this.#strings?.count ?? 0
   }
 
   clear(): void {
@@ -117,6 +138,11 @@ function isShort({ coefficient, scale }: Numeric): boolean {
 
 function stringCode(number: number): number {
   return (number < 0 ? -1 : number + 2) * nullCode
+}
+
+/** The inverse of `stringCode`. */
+export function stringOf(code: number): number {
+  return (code * perString - 2) | 0
 }
 
 /** Returns false if some number is not its own code. */

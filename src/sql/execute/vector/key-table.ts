@@ -7,7 +7,7 @@ import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type, Value } from '../../types/type.ts'
 import { type Arena, zeros } from './arena.ts'
 import { withRoom } from './column-store.ts'
-import { KeyCodes, nullCode } from './key-codes.ts'
+import { KeyCodes, nullCode, stringHashes, stringOf } from './key-codes.ts'
 import { maxCachedSlots, maxKeptKeys, touched } from './string-table.ts'
 import { takeIntegers, type Vector } from './vector.ts'
 
@@ -39,6 +39,8 @@ export class KeyTable {
   #shift = Math.clz32(2 * maxKeptKeys - 1)
   /** The keys that are in the slots. Single keys that ascend are numbered without them. */
   #hashed = 0
+  /** Of a single key column: a number + 1 by the number of its string. Such keys are in no slot, because they have been hashed once. */
+  #byString = noIntegers
   #isSealed = false
   /** The count when the arrays below were built. Before `seal` they may lack keys, and only spare `insert` most of its searches. */
   #addressedKeys = 0
@@ -52,8 +54,7 @@ export class KeyTable {
     this.#width = width
     this.#keys = new Float64Array(maxKeptKeys * width)
     this.#columns = Array.from({ length: width }, () => new KeyCodes())
-    if (codes.length < width * batchCapacity)
-      words = new Int32Array((codes = new Float64Array(width * batchCapacity)).buffer)
+    reserveCodes(width)
   }
 
   /** Returns an empty table. `release` it when it is no longer needed. */
@@ -68,6 +69,8 @@ export class KeyTable {
     this.count = this.#hashed = this.#addressedKeys = this.#sealedColumn = 0
     this.#isSealed = false
     this.#slots.fill(0)
+    if (this.#byString.length > 2 * maxKeptKeys) this.#byString = noIntegers
+    else this.#byString.fill(0)
     this.#direct = this.#bitmap = noIntegers
     for (const column of this.#columns) column.clear()
     tables.push(this)
@@ -182,6 +185,7 @@ export class KeyTable {
   findOne(values: readonly Value[], types: readonly Type[]): number {
     this.#hashAll(0)
     for (let k = 0; k < values.length; k++) codes[k] = this.#columns[k].codeOf(values[k], types[k], false)
+    if (this.#width === 1 && codes[0] > nullCode) return (this.#byString[stringOf(codes[0])] ?? 0) - 1
     return this.#width === 0 ? this.count - 1 : this.#slots[this.#slotOf(0)] - 1
   }
 
@@ -253,13 +257,23 @@ export class KeyTable {
   #search(count: number, out: Int32Array, adds: boolean): void {
     const width = this.#width
     const [keys, slots, own, shift] = [this.#keys, this.#slots, codes, this.#shift]
-    const mask = slots.length - 1
+    const [mask, byString] = [slots.length - 1, this.#byString]
     let size = this.count
     // A pass of its own lets the processor wait for several slots at once.
-    for (let i = 0; i < count; i++) out[i] = hashOf(own, words, i * width, width) >>> shift
+    for (let i = 0; i < count; i++)
+      out[i] = width === 1 && own[i] > nullCode ? 0 : hashOf(own, words, i * width, width) >>> shift
     if (slots.length > maxCachedSlots) for (let i = 0; i < count; i++) touched[0] ^= slots[out[i]]
     for (let i = 0, from = 0; i < count; i++, from += width) {
       const first = own[from]
+      if (width === 1 && first > nullCode) {
+        const string = stringOf(first)
+        if (adds && byString[string] === 0) {
+          keys[size] = first
+          byString[string] = ++size
+        }
+        out[i] = byString[string] - 1
+        continue
+      }
       let at = out[i]
       let number = slots[at] - 1
       for (; number >= 0; number = slots[(at = (at + 1) & mask)] - 1) {
@@ -301,16 +315,43 @@ export class KeyTable {
       this.#slots = new Int32Array(2 ** (32 - this.#shift))
       this.#hashed = 0
     }
+    if (this.#width === 1) this.#byString = withRoom(this.#byString, this.#columns[0].stringCount)
     if (this.#hashed === this.count) return
     const slots = this.#slots
     const own = new Int32Array(this.#keys.buffer)
     for (let n = 0; n < this.count; n++) {
+      if (this.#width === 1 && this.#keys[n] > nullCode) {
+        this.#byString[stringOf(this.#keys[n])] = n + 1
+        continue
+      }
       let at = hashOf(this.#keys, own, n * this.#width, this.#width) >>> this.#shift
       while (slots[at] !== 0) at = (at + 1) & (slots.length - 1)
       slots[at] = n + 1
     }
     this.#hashed = this.count
   }
+}
+
+function reserveCodes(width: number): void {
+  if (codes.length < width * batchCapacity)
+    words = new Int32Array((codes = new Float64Array(width * batchCapacity)).buffer)
+}
+
+const hashedCodes = new KeyCodes(stringHashes)
+
+/** Returns a hash of each row's key. Equal keys have equal hashes in every representation, and the bits say nothing about a table's slot. */
+export function hashKeys(keys: readonly Vector[], types: readonly Type[], count: number, arena: Arena): Int32Array {
+  const width = keys.length
+  reserveCodes(width)
+  for (let k = 0; k < width; k++) hashedCodes.encode(keys[k], types[k], false, codes, k, width, arena)
+  const out = arena.integers()
+  for (let i = 0; i < count; i++) {
+    let hash = hashOf(codes, words, i * width, width)
+    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+    hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+    out[i] = hash ^ (hash >>> 16)
+  }
+  return out
 }
 
 /** Multiplying by the golden ratio spreads consecutive integers without collisions. @param words the same memory as `codes` */

@@ -26,10 +26,12 @@ export interface Accumulator {
   readonly result?: 'count' | 'value'
   /**
    * Source that takes `value` (a finite double that is exact, or ±Infinity of a date or float) into the variables `s0` to `s2`,
-   * which stand for the doubles of `acc` from `at` on. It may use `carry`, `addSquare` and `overflowed` below, and `wide`.
+   * which stand for the doubles of `acc` from `at` on.
    */
   readonly source: string
-  /** The same for any value but null. Raises what the plain aggregate's step raises. */
+  /** Source that tests whether `take` must get the value instead. A call within the loop would keep its variables out of registers. */
+  readonly isUnusual?: string
+  /** The same as `source` for any value but null. Raises what the plain aggregate's step raises. */
   take(acc: Float64Array, at: number, wide: Wide, value: Value): void
   /** Writes what was taken into a fresh state of the plain aggregate. */
   save(acc: Float64Array, at: number, wide: Wide, state: any): void
@@ -38,13 +40,13 @@ export interface Accumulator {
 const most = Number.MAX_SAFE_INTEGER
 
 /** Adds a value to a sum's bigint. A double also takes the sum's double along, since that would leave the safe integers. */
-export function carry(wide: Wide, acc: Float64Array, at: number, value: number | bigint): void {
+function carry(wide: Wide, acc: Float64Array, at: number, value: number | bigint): void {
   wide.set(at, (wide.get(at) ?? 0n) + (typeof value === 'bigint' ? value : BigInt(acc[at]) + BigInt(value)))
   if (typeof value === 'number') acc[at] = 0
 }
 
 /** Of a sum of floats that became infinite or NaN. */
-export function overflowed(sum: number, value: number): void {
+function overflowed(sum: number, value: number): void {
   if (Number.isFinite(sum) && Number.isFinite(value)) throw overflow()
 }
 
@@ -64,13 +66,8 @@ function integerSum(result: Accumulator['result'], save: Accumulator['save']): A
   return {
     result,
     initial: [0, 0],
-    source: `if (Math.abs(s0 + value) <= ${most}) s0 += value
-      else {
-        acc[at] = s0
-        carry(wide, acc, at, value)
-        s0 = acc[at]
-      }
-      s1 += 1`,
+    source: 's0 += value; s1 += 1',
+    isUnusual: `Math.abs(s0 + value) > ${most}`,
     take(acc, at, wide, value) {
       const sum = typeof value === 'number' ? acc[at] + value : Number.NaN
       if (Number.isSafeInteger(sum)) acc[at] = sum
@@ -96,13 +93,12 @@ export const exactSum = integerSum(undefined, (acc, at, wide, state) => {
 })
 
 function floatSum(single: boolean): Accumulator {
+  const rounded = single ? 'Math.fround' : ''
   return {
     initial: [0, 0],
     result: 'value',
-    source: `const sum = s1 === 0 ? value : ${single ? 'Math.fround' : ''}(s0 + value)
-      if (sum - sum !== 0) overflowed(s0, value)
-      s0 = sum
-      s1 += 1`,
+    source: `s0 = s1 === 0 ? value : ${rounded}(s0 + value); s1 += 1`,
+    isUnusual: `${rounded}(s0 + value) * 0 !== 0`,
     take(acc, at, _wide, value: number) {
       const first = acc[at + 1] === 0
       const sum = first ? value : single ? Math.fround(acc[at] + value) : acc[at] + value
@@ -163,13 +159,8 @@ function floatExtreme(largest: boolean): Accumulator {
  */
 const floatAverage: Accumulator = {
   initial: [0, 0, 0],
-  source: `if (!(Math.abs(value) + Math.abs(s1 + value) < 1e100)) {
-      acc.set([s0, s1, s2], at)
-      addSquare(acc, at, value)
-      s2 = acc[at + 2]
-    }
-    s0 += 1
-    s1 += value`,
+  source: 's0 += 1; s1 += value',
+  isUnusual: '!(Math.abs(value) + Math.abs(s1 + value) < 1e100)',
   take(acc, at, _wide, value: number) {
     addSquare(acc, at, value)
     acc[at]++
@@ -181,7 +172,7 @@ const floatAverage: Accumulator = {
 }
 
 /** Call it before an average takes the value. */
-export function addSquare(acc: Float64Array, at: number, value: number): void {
+function addSquare(acc: Float64Array, at: number, value: number): void {
   const before = acc[at]
   const sum = acc[at + 1] + value
   const gap = value * (before + 1) - sum

@@ -141,12 +141,14 @@ function withDirectArguments(scope: PlanScope, a: Aggregate, call: AggregateCall
 const keptBytes = 100
 
 /**
- * The order in which all aggregates with DISTINCT or ORDER BY want the rows, when they would keep more than the memory
- * for sorts: the rows are sorted for them then, which spills. Undefined when they keep little, or want several orders.
+ * The order in which all aggregates with DISTINCT or ORDER BY want the rows, when they would keep more than their
+ * memory: the rows are sorted for them then, which spills. Undefined when they keep little, or want several orders.
  */
 function presorted(scope: PlanScope, aggregates: readonly Aggregate[], rows: number): SortItem[] | undefined {
   let order: SortItem[] | undefined
-  let kept = 0
+  const { workMemory = Infinity, hashMemory = Infinity } = scope.builder.context.planning ?? {}
+  /** The share of their memory that they would take. */
+  let share = 0
   for (const a of aggregates) {
     if (a.direct !== undefined) return undefined
     if (!a.distinct && a.orderBy.length === 0) continue
@@ -155,9 +157,9 @@ function presorted(scope: PlanScope, aggregates: readonly Aggregate[], rows: num
     if (order !== undefined && itemsKey(order) !== itemsKey(own)) return undefined
     order = own
     const values = a.distinct ? a.args.reduce((n, e) => n * distinctCount(scope, e), groupCount(scope)) : rows
-    kept += Math.min(rows, values) * keptBytes
+    share += (Math.min(rows, values) * keptBytes) / (a.orderBy.length === 0 ? hashMemory : workMemory)
   }
-  return kept > scope.builder.workMemory ? order : undefined
+  return share > 1 ? order : undefined
 }
 
 function itemsKey(items: readonly SortItem[]): string {

@@ -28,7 +28,7 @@ export class CachedSettings {
   commitTokens = false
   tracksState = false
   #workMemory = 0
-  #joinMemory = 0
+  #hashMemory = 0
   readonly #session: CommandContext
 
   constructor(session: CommandContext) {
@@ -46,11 +46,11 @@ export class CachedSettings {
     return Math.min(this.#workMemory, Math.max(knobs.minWorkMemory, budget.queries / Math.max(1, active.size)))
   }
 
-  /** What a hash join's table may take: up to hash_mem_multiplier times `workMemory`, while memory is plentiful. */
-  get joinMemory(): number {
+  /** The memory of a hash table: up to hash_mem_multiplier times `workMemory`, while memory is plentiful. */
+  get hashMemory(): number {
     const { store, memory } = this.#session.database
     const share = (store.budget?.queries ?? Number.POSITIVE_INFINITY) / Math.max(4, store.active.size)
-    return Math.max(this.workMemory, memory.isScarce ? 0 : Math.min(this.#joinMemory, share))
+    return Math.max(this.workMemory, memory.isScarce ? 0 : Math.min(this.#hashMemory, share))
   }
 
   read(): void {
@@ -60,7 +60,7 @@ export class CachedSettings {
     this.statementMemory = Math.min(settings.number('lattice.statement_memory'), ceiling) * 1024
     this.roleMemory = settings.number('lattice.role_memory') * 1024 || Number.POSITIVE_INFINITY
     this.#workMemory = Math.min(settings.number('work_mem') * 1024, this.roleMemory / 8, knobs.maxWorkMemory)
-    this.#joinMemory = Math.min(
+    this.#hashMemory = Math.min(
       this.#workMemory * settings.number('hash_mem_multiplier'),
       Math.min(this.statementMemory, this.roleMemory) / 8,
     )

@@ -393,6 +393,7 @@ export class Settings {
       parallel: this.number('max_parallel_workers_per_gather') > 0,
       adaptiveJoinRows: this.number('lattice.adaptive_join_rows'),
       workMemory: this.number('work_mem') * 1024,
+      hashMemory: this.number('work_mem') * 1024 * this.number('hash_mem_multiplier'),
       disabled: new Set(planWays.filter((way) => !this.on(`enable_${way}`))),
       replica: this.get('session_replication_role') === 'replica',
       hasEscapes: !this.on('standard_conforming_strings'),

@@ -18,6 +18,7 @@ const planSettings = new Set([
   'max_parallel_workers_per_gather',
   'lattice.adaptive_join_rows',
   'work_mem',
+  'hash_mem_multiplier',
   'lattice.consistency',
   'default_text_search_config',
   'pg_trgm.similarity_threshold',

@@ -2,7 +2,8 @@
  * Roots, exponentials, logarithms and powers of numerics, to the result scales that PostgreSQL chooses: about 16
  * significant digits, never fewer decimals than the arguments have.
  *
- * All work is on fixed-point bigints with guard digits:
+ * Roots and natural logarithms of short values are first tried in double-double arithmetic. All other work is on
+ * fixed-point bigints with guard digits:
  *
  *   ln x      x = d·10^e with d near 1 after halving; ln d = 2·artanh((d-1)/(d+1)); ln 2 and ln 10 from artanh(1/31),
  *             artanh(1/49), artanh(1/161)
@@ -12,6 +13,7 @@
  * Not here: the four operations (numeric.ts).
  */
 import { charge, DbError } from '../../../base/index.ts'
+import { DoubleDouble, setLogarithm } from './double-double.ts'
 import {
   big,
   bigAt,
@@ -21,9 +23,9 @@ import {
   divideAt,
   divideRounded,
   divisionByZero,
+  groupWeight,
   isFiniteNumeric,
   isNumericNaN,
-  leadingGroup,
   multiply,
   Numeric,
   negate,
@@ -37,6 +39,7 @@ import {
   pow10,
   round,
   signOf,
+  small10,
   subtract,
   toFloat,
   truncate,
@@ -47,6 +50,7 @@ const mostDecimals = 1000
 /** Extra digits of intermediate logarithms, so that their error does not reach the result. */
 const guardDigits = 20
 const log10e = Math.LOG10E
+const accumulator = new DoubleDouble()
 
 function clampScale(scale: number): number {
   return Math.min(Math.max(scale, 0), mostDecimals)
@@ -66,6 +70,15 @@ function integerRoot(n: bigint): bigint {
 /** The root rounded to a scale. */
 export function squareRootAt(a: Numeric, scale: number): Numeric {
   const shift = 2 * (scale + 1) - a.scale
+  if (typeof a.coefficient === 'number' && a.coefficient > 0 && shift >= 2 && shift < 2 * small10.length) {
+    const root = accumulator
+      .set(a.coefficient)
+      .multiply(small10[shift & 1])
+      .root()
+      .multiply(small10[(shift >> 1) - 1])
+      .rounded()
+    if (root !== undefined) return new Numeric(root, scale)
+  }
   const radicand = shift >= 0 ? big(a) * pow10(shift) : big(a) / pow10(-shift)
   return numericOf((integerRoot(radicand) + 5n) / 10n, scale)
 }
@@ -75,7 +88,7 @@ export function squareRoot(a: Numeric): Numeric {
   if (signOf(a) < 0) {
     throw new DbError('invalid_argument_for_power_function', 'cannot take square root of a negative number')
   }
-  const weight = leadingGroup(a).weight
+  const weight = groupWeight(a)
   return squareRootAt(a, clampScale(Math.max(leastDigits - (weight * 2 + 1), a.scale)))
 }
 
@@ -201,7 +214,7 @@ function lnWeight(a: Numeric): number {
   if (compareNumeric(signOf(distance) < 0 ? negate(distance) : distance, tenth) <= 0) {
     return digitCount(distance) - distance.scale - 1
   }
-  const leading = truncate(a, Math.min(a.scale, 4 - 4 * leadingGroup(a).weight))
+  const leading = truncate(a, Math.min(a.scale, 4 - 4 * groupWeight(a)))
   return Math.trunc(Math.log10(Math.abs(log10Of(leading) * Math.LN10)))
 }
 
@@ -223,7 +236,10 @@ export function naturalLogarithm(a: Numeric): Numeric {
   checkLogarithm(a)
   if (!isFiniteNumeric(a)) return a
   const scale = clampScale(Math.max(leastDigits - lnWeight(a), a.scale))
-  return numericOf(lnFixed(a, scale), scale)
+  const { coefficient } = a
+  const isShort = typeof coefficient === 'number' && coefficient < 1e15 && scale <= 20
+  const short = isShort ? setLogarithm(accumulator, coefficient, a.scale).multiply(small10[scale]).rounded() : undefined
+  return short === undefined ? numericOf(lnFixed(a, scale), scale) : new Numeric(short, scale)
 }
 
 export function logarithm(base: Numeric, a: Numeric): Numeric {

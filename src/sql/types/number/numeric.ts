@@ -9,14 +9,17 @@
  *
  * Not here: roots, logarithms and powers (numeric-math.ts), the SQL type (numeric-type.ts).
  */
+
 import { charge, DbError } from '../../../base/index.ts'
+import { DoubleDouble } from './double-double.ts'
 
 const safe = Number.MAX_SAFE_INTEGER
 const bigSafe = BigInt(safe)
 const leastBigSafe = -bigSafe
 /** The powers of ten that a double holds exactly. */
-const small10 = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`))
+export const small10 = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`))
 const big10: bigint[] = [1n]
+const accumulator = new DoubleDouble()
 
 /** Most digits before and after the decimal point, as in PostgreSQL's storage format. */
 const maxIntegerDigits = 131072
@@ -170,15 +173,18 @@ export function divideRounded(numerator: bigint, denominator: bigint): bigint {
   return (numerator < 0n === denominator < 0n ? numerator + half : numerator - half) / denominator
 }
 
-/** Weight in base-10000 digits and the first such digit, as PostgreSQL's variable-length format has them. */
-export function leadingGroup(a: Numeric): { weight: number; first: number } {
-  if (a.coefficient === 0) return { weight: 0, first: 0 }
-  const length = digitCount(a)
-  const weight = Math.ceil((length - a.scale) / 4) - 1
-  const take = length - a.scale - weight * 4
-  if (typeof a.coefficient === 'bigint') return { weight, first: Number(digitsOf(a).slice(0, take)) }
+/** The weight of the first base-10000 digit, as in PostgreSQL's variable-length format. */
+export function groupWeight(a: Numeric): number {
+  return a.coefficient === 0 ? 0 : (digitCount(a) - a.scale - 1) >> 2
+}
+
+/** Returns that first digit, given its weight. */
+function leadingGroup(a: Numeric, weight: number): number {
+  if (a.coefficient === 0) return 0
+  const dropped = a.scale + weight * 4
+  if (typeof a.coefficient === 'bigint') return Number(digitsOf(a).slice(0, -dropped))
   const size = Math.abs(a.coefficient)
-  return { weight, first: take > length ? size * small10[take - length] : Math.floor(size / small10[length - take]) }
+  return dropped < 0 ? size * small10[-dropped] : Math.floor(size / small10[dropped])
 }
 
 /** The length of `digitsOf`; finite values only. */
@@ -198,10 +204,9 @@ export function digitsOf(a: Numeric): string {
 
 /** PostgreSQL's scale for a quotient: at least 16 significant digits, and no fewer decimals than either operand. */
 export function quotientScale(a: Numeric, b: Numeric): number {
-  const x = leadingGroup(a)
-  const y = leadingGroup(b)
-  let weight = x.weight - y.weight
-  if (x.first <= y.first) weight--
+  const x = groupWeight(a)
+  const y = groupWeight(b)
+  const weight = x - y - Number(leadingGroup(a, x) <= leadingGroup(b, y))
   return Math.min(Math.max(16 - weight * 4, a.scale, b.scale, 0), 1000)
 }
 
@@ -224,6 +229,10 @@ function divideSpecial(a: Numeric, b: Numeric): Numeric {
 /** The quotient rounded to a scale. */
 export function divideAt(a: Numeric, b: Numeric, scale: number): Numeric {
   const shift = scale - a.scale + b.scale
+  if (typeof a.coefficient === 'number' && typeof b.coefficient === 'number' && shift >= 0 && shift < small10.length) {
+    const quotient = accumulator.set(a.coefficient).multiply(small10[shift]).divide(b.coefficient).rounded()
+    if (quotient !== undefined) return new Numeric(quotient, scale)
+  }
   const numerator = shift >= 0 ? big(a) * pow10(shift) : big(a)
   const denominator = shift >= 0 ? big(b) : big(b) * pow10(-shift)
   return checked(numericOf(divideRounded(numerator, denominator), scale))
@@ -332,19 +341,36 @@ export function parseNumeric(text: string): Numeric | undefined {
   return parseShort(text) ?? parseAny(text)
 }
 
-/** Reads up to 15 digits with an optional minus sign and decimal point. */
+/** Reads up to 18 digits with an optional minus sign and decimal point. */
 function parseShort(text: string): Numeric | undefined {
   const first = text.charCodeAt(0) === 0x2d ? 1 : 0
-  if (text.length === first || text.length - first > 15) return undefined
+  if (text.length === first || text.length - first > 19) return undefined
   let coefficient = 0
+  /** The digits that a double may not hold, and ten to their count. */
+  let tail = 0
+  let unit = 1
   let point = -1
   for (let i = first; i < text.length; i++) {
     const digit = text.charCodeAt(i) - 0x30
-    if (digit >= 0 && digit <= 9) coefficient = coefficient * 10 + digit
-    else if (text[i] === '.' && point < 0 && i > first) point = i
-    else return undefined
+    if (digit < 0 || digit > 9) {
+      if (text[i] !== '.' || point >= 0 || i === first) return undefined
+      point = i
+    } else if (coefficient < 1e14) coefficient = coefficient * 10 + digit
+    else {
+      tail = tail * 10 + digit
+      unit *= 10
+    }
   }
-  return new Numeric(first === 0 ? coefficient : 0 - coefficient, point < 0 ? 0 : text.length - point - 1)
+  const sign = 1 - 2 * first
+  const whole =
+    unit === 1
+      ? sign * coefficient + 0
+      : accumulator
+          .set(coefficient)
+          .multiply(sign * unit)
+          .add(sign * tail)
+          .rounded()
+  return whole === undefined ? undefined : new Numeric(whole, point < 0 ? 0 : text.length - point - 1)
 }
 
 function parseAny(text: string): Numeric | undefined {

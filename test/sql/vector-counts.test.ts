@@ -8,7 +8,7 @@ import { knobs, setKnobs } from '../../src/base/index.ts'
 import { type Client, open } from '../../src/client/index.ts'
 import { EntryReader } from '../../src/sql/execute/scan/entry-reader.ts'
 import { IndexScan } from '../../src/sql/execute/scan/index-scan.ts'
-import { int4Oid, numericOid, textOid, uuidOid } from '../../src/sql/types/oids.ts'
+import { int4Oid, jsonbOid, numericOid, textOid, uuidOid } from '../../src/sql/types/oids.ts'
 import { builtinType } from '../../src/sql/types/registry.ts'
 import { StoredColumns } from '../../src/storage/lsm/columnar/stored-columns.ts'
 
@@ -146,4 +146,35 @@ test('comparisons, lengths and hashes of stored bytes decode nothing, and agree 
   const uuids = t.mock.method(builtinType(uuidOid), 'decode').mock
   assert.equal(await value(`select count(uuid_hash(u)) from mixed where u > '${'0'.repeat(32)}'`), '3000')
   assert.ok(uuids.callCount() < 1000, `${uuids.callCount()} UUIDs`)
+})
+
+test('jsonb fields, lengths and subnet tests read stored bytes, and agree with those of values', async (t) => {
+  await db.script(`create table stored as select g,
+      (array['{"a":"é\\"' || g || '"}', '{"a":' || g || '.50,"bb":1}', '{"a":null}', '{"a":[],"":true}', '{"b":1}', '[1]', '"a"', '{}',
+        '{"a":{"é":' || g || ',"x":["\\n"]}}', null])[1 + g % 10]::jsonb doc,
+      to_jsonb(array_fill(g, array[g % 300])) list, nullif(array_fill(g, array[1 + g % 3]), array[9]) items,
+      case when g < 2000 then array[g] when g % 2 = 0 then '{}' else array[[g, g]] end shaped,
+      ('w' || g || repeat(' x', g % 2))::tsvector words,
+      set_masklen((array['10.0.0.0', '::a00:0', null])[1 + g % 3]::inet + g, 18 + g % 15) ip
+    from generate_series(1, 3000) g`)
+  await db.query('checkpoint')
+  await db.query('update stored set g = -g where g % 50 = 0')
+  const calls = [
+    ...["doc -> 'a'", "doc ->> 'a'", "doc -> 'a' ->> 'é'", "doc ->> ''", "doc ->> '' = 'true'", "doc -> 'a' -> 'x'"],
+    ...['jsonb_array_length(list)', 'length(words)', 'array_length(items, 2)'],
+    ...['items', 'shaped'].flatMap((column) => [`cardinality(${column})`, `array_length(${column}, 1)`]),
+    ...['<<', '<<=', '>>', '>>=', '&&'].flatMap((is) =>
+      ['10.0.4.0/22', '::a00:0/25', '0.0.0.0/0'].flatMap((net) => [`ip ${is} '${net}'`, `'${net}' ${is} ip`]),
+    ),
+  ]
+  for (const call of calls) {
+    const digest = (filter: string): Promise<unknown> =>
+      value(`select md5(string_agg(format('%L %s', v, n), ',' order by v))
+        from (select ${call} v, sum(g) n from stored ${filter} group by 1) s`)
+    assert.equal(await digest(''), await digest('where random() >= 0'), call)
+  }
+  await assert.rejects(value('select sum(jsonb_array_length(doc)) from stored'), /cannot get array length/)
+  const documents = t.mock.method(builtinType(jsonbOid), 'decode').mock
+  assert.equal(await value(`select count(*) from stored where doc -> 'a' ->> 'é' = '8'`), '1')
+  assert.ok(documents.callCount() < 1000, `${documents.callCount()} documents`)
 })

@@ -8,7 +8,7 @@
  */
 
 import { knobs, reserve, withEffort } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
+import type { ByteWriter, Words } from '../../../encoding/index.ts'
 import { formatNumeric, Numeric, parseNumeric } from '../number/numeric.ts'
 import { scratch, takeText } from '../scratch.ts'
 import { copyToShared, shared } from '../shared-buffer.ts'
@@ -93,19 +93,7 @@ export class StoredObject extends JsonObject {
   }
 
   override indexOf(key: string): number {
-    const { bytes, start, end } = this
-    const count = memberCount(bytes, start, end)
-    const length = encodeKey(key)
-    for (let low = 0, high = count / 2 - 1; low <= high;) {
-      const middle = (low + high) >> 1
-      const from = memberStart(bytes, start, end, count, 2 * middle)
-      let order = memberStart(bytes, start, end, count, 2 * middle + 1) - from - length
-      for (let i = 0; order === 0 && i < length; i++) order = bytes[from + i] - keyBytes[i]
-      if (order === 0) return middle
-      if (order < 0) low = middle + 1
-      else high = middle - 1
-    }
-    return -1
+    return searchKey(this.bytes, this.start, this.end, encodeKey(key))
   }
 
   override get(key: string): Jsonb | undefined {
@@ -166,6 +154,50 @@ function encodeKey(key: string): number {
     shortKeys[i] = unit
   }
   return key.length
+}
+
+/** Returns the position of the encoded key among an object's keys, or -1. */
+function searchKey(bytes: Uint8Array, start: number, end: number, length: number): number {
+  const count = memberCount(bytes, start, end)
+  const key = keyBytes
+  for (let low = 0, high = (count >> 1) - 1; low <= high;) {
+    const middle = (low + high) >> 1
+    const from = memberStart(bytes, start, end, count, 2 * middle)
+    let order = memberStart(bytes, start, end, count, 2 * middle + 1) - from - length
+    for (let i = 0; order === 0 && i < length; i++) order = bytes[from + i] - key[i]
+    if (order === 0) return middle
+    if (order < 0) low = middle + 1
+    else high = middle - 1
+  }
+  return -1
+}
+
+/** Appends a stored value's result in the stored form of its type, and returns false for NULL. */
+type StoredStep = (from: Words, start: number, end: number, out: ByteWriter) => boolean
+
+/** Returns the step of `->`, or of `->>`, for values that follow their version byte. It is valid until another key is looked up. */
+export function storedField(key: string, asText: boolean): StoredStep {
+  const length = encodeKey(key)
+  return (source, start, end, out) => {
+    const { bytes } = source
+    const i = bytes[start] < objectTag ? -1 : searchKey(bytes, start, end, length)
+    if (i < 0) return false
+    const count = memberCount(bytes, start, end)
+    const from = memberStart(bytes, start, end, count, 2 * i + 1)
+    const to = memberStart(bytes, start, end, count, 2 * i + 2)
+    if (!asText) {
+      out.u8(binaryVersion)
+      out.words(source, from, to)
+    } else if (bytes[from] === stringTag || bytes[from] === numberTag) out.words(source, from + 1, to)
+    else if (bytes[from] === nullTag) return false
+    else writeText(bytes, from, to, out)
+    return true
+  }
+}
+
+/** Returns the length of a stored array that follows its version byte, or NaN for another value. */
+export function storedArrayLength(bytes: Uint8Array, start: number, end: number): number {
+  return bytes[start] >= arrayTag && bytes[start] < objectTag ? memberCount(bytes, start, end) : Number.NaN
 }
 
 function valueAt(bytes: Uint8Array, start: number, end: number): Jsonb {

@@ -8,6 +8,7 @@ import {
   invalidGeometry,
   Kind,
   kindNames,
+  multiOffset,
   none,
   requireSameSrid,
   withinLimits,
@@ -16,6 +17,7 @@ import type { Coordinate, Locator, Relation, Shape, ShapeFactory } from './jsts-
 import { jsts, timeLimited } from './libraries.ts'
 import { isPlainlySimple, pathLength, ringArea } from './paths.ts'
 import { encloses, gapBetween, hypotenuse, overlaps } from './point-box.ts'
+import { circleAround, unionOfPoints } from './points.ts'
 
 let factory: ShapeFactory | undefined
 /** A query's constant geometry is converted, validated and indexed once. */
@@ -132,6 +134,8 @@ function locate(polygons: Geometry, { xy }: Geometry): number {
 export function relates(relation: Relation, a: Geometry, b: Geometry): boolean {
   requireSameSrid(a.srid, b.srid)
   if (!overlaps(a.box, b.box)) return relation === 'equalsTopo' && a.isEmpty && b.isEmpty
+  if (a.kind === Kind.point && b.kind === Kind.point)
+    return relation !== 'touches' && relation !== 'crosses' && relation !== 'overlaps'
   if (relation === 'intersects' && a.kind === Kind.point && b.kind !== Kind.point) return relates(relation, b, a)
   const encloser = relation === 'contains' || relation === 'covers'
   if (encloser && !encloses(a.box, b.box)) return false
@@ -172,6 +176,8 @@ export function planarWithin(a: Geometry, b: Geometry, radius: number): boolean 
   return distance !== null && distance <= radius
 }
 
+const memberKind = ({ kind }: Geometry): number => (kind > Kind.polygon ? kind - multiOffset : kind)
+
 export function overlay(operation: 'intersection' | 'difference' | 'union', a: Geometry, b: Geometry): Geometry {
   requireSameSrid(a.srid, b.srid)
   if (b.isEmpty) return operation === 'intersection' ? b : a
@@ -179,6 +185,15 @@ export function overlay(operation: 'intersection' | 'difference' | 'union', a: G
   requireHomogeneous(a, b)
   requireValid(a)
   requireValid(b)
+  if (operation === 'union') {
+    if (a.kind === Kind.point && b.kind === Kind.point) return unionOfPoints([a, b], a.srid)
+  } else if (a.kind === Kind.point) {
+    const isKept = relates('intersects', a, b) === (operation === 'intersection')
+    return isKept ? a.flat() : emptyGeometry(Kind.point, a.srid)
+  } else if (operation === 'intersection') {
+    if (b.kind === Kind.point) return overlay(operation, b, a)
+    if (!overlaps(a.box, b.box)) return emptyGeometry(Math.min(memberKind(a), memberKind(b)), a.srid)
+  }
   return construct([a, b], (left, right) => left[operation](right))
 }
 
@@ -191,7 +206,8 @@ export function planarBuffer(geometry: Geometry, radius: number, segments = 8): 
       'invalid_parameter_value',
       `ST_Buffer needs a finite radius and 1 to ${maxQuadrantSegments} segments per quarter circle`,
     )
-  return construct([geometry], (shape) => shape.buffer(radius, segments))
+  const circle = geometry.kind === Kind.point ? circleAround(geometry, radius, segments) : undefined
+  return circle ?? construct([geometry], (shape) => shape.buffer(radius, segments))
 }
 
 export function planarArea(geometry: Geometry): number {

@@ -39,6 +39,7 @@ import { jsts } from './libraries.ts'
 import { makeValid } from './make-valid.ts'
 import * as plane from './planar.ts'
 import { encloses, expanded, overlaps } from './point-box.ts'
+import { unionOfPoints } from './points.ts'
 import * as sphere from './spherical.ts'
 
 type G = Geometry
@@ -70,6 +71,7 @@ const collectPair = (a: G | null, b: G | null): G | null => (a && b ? edit.colle
 
 function unionAll(members: G[]): G {
   const all = edit.collect(members)
+  if (all.kind === Kind.multiPoint && !all.isEmpty) return unionOfPoints(all.primitives(), all.srid)
   for (const member of members) plane.requireValid(member)
   return all.isEmpty ? members[0] : plane.construct([all], (shape) => shape.union())
 }

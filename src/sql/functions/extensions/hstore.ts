@@ -12,7 +12,6 @@ import { compareKeys } from '../../types/member-keys.ts'
 import { hstoreOid, textOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
 import { scratch, takeBytes } from '../../types/scratch.ts'
-import { utf8Length } from '../../types/string/code-points.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { hashBytes, hashBytesSeeded } from '../hash.ts'
@@ -107,16 +106,18 @@ const populateRecord: FunctionMaker = (site, context) => {
 function storedBytes(value: Hstore): Uint8Array {
   const texts = textsOf(value)
   const out = scratch()
-  const word = (n: number): void => {
-    for (let shift = 0; shift < 32; shift += 8) out.u8(n >>> shift)
+  const first = 4 + 4 * texts.length
+  out.reserve(first)
+  out.length = first
+  out.slab.view.setUint32(0, 0x8000_0000 + texts.length / 2, true)
+  for (let i = 0; i < texts.length; i++) {
+    out.utf8(texts[i] ?? '')
+    out.slab.view.setUint32(
+      4 + 4 * i,
+      (out.length - first) | (i === 0 ? 1 << 31 : texts[i] === null ? 1 << 30 : 0),
+      true,
+    )
   }
-  word(0x8000_0000 + value.keys.length)
-  let end = 0
-  texts.forEach((text, i) => {
-    end += utf8Length(text ?? '')
-    word(end + (i === 0 ? 0x8000_0000 : 0) + (text === null ? 0x4000_0000 : 0))
-  })
-  for (const text of texts) out.utf8(text ?? '')
   return takeBytes(out)
 }
 

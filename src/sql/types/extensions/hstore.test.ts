@@ -49,7 +49,12 @@ test('binary form, and keys in the order of the values', () => {
     assert.throws(() => type.decode(sent, 0, sent.length - 1, {} as never), { code: 'protocol_violation' })
     const key = bytesOf((out) => type.encodeKey(a, out))
     assert.equal(type.skipKey(key, 0), key.length)
-    assert.deepEqual(parse(type.format(a, {} as never)), a)
+    const again = parse(type.format(a, {} as never))
+    assert.deepEqual([again.keys, again.values], [a.keys, a.values])
+    for (const b of values) {
+      const order = key.compare(bytesOf((out) => type.encodeKey(b, out)))
+      assert.deepEqual([type.compare(a, b), type.compare(stored(), b)], [order, order])
+    }
   }
   assert.deepEqual(hstoreOf(['b', 'aa', 'a', 'b'], ['1', '2', null, '3']).keys, ['a', 'b', 'aa'])
 })

@@ -13,16 +13,18 @@ import type { ByteWriter } from '../../../encoding/index.ts'
 import { BaseType, fieldEnd, readI32, shortData } from '../base-type.ts'
 import { skipKeyText } from '../key-encoding.ts'
 import { indexOfKey, keyOrder } from '../member-keys.ts'
-import { compareByKey, keyString } from '../scratch.ts'
+import { compareByKey, keyString, release, scratch } from '../scratch.ts'
 import { copyToShared, shared } from '../shared-buffer.ts'
 import { decodeText } from '../string/client-text.ts'
-import { compareText, decodeUtf8, isAscii, utf8Length } from '../string/code-points.ts'
+import { decodeUtf8, isAscii, utf8Length } from '../string/code-points.ts'
 import type { TypeContext } from '../type.ts'
 import { youngArray } from '../young-array.ts'
 
 export class Hstore {
   protected decodedKeys: readonly string[]
   protected decodedValues: readonly (string | null)[]
+  /** The same value in its stored form, once it has been compared. */
+  stored: StoredHstore | undefined
 
   /** Keys must be ordered and distinct; `hstoreOf` takes them as they come. */
   constructor(keys: readonly string[], values: readonly (string | null)[]) {
@@ -214,6 +216,29 @@ function decodePairs(bytes: Uint8Array, start: number, end: number, client: Type
   return client === undefined ? new Hstore(keys, values) : hstoreOf(keys, values)
 }
 
+/** Reads the keys and values of a stored hstore as one text. */
+class TextCursor {
+  readonly #value: StoredHstore
+  #at: number
+  #textEnd: number
+
+  constructor(value: StoredHstore) {
+    this.#value = value
+    this.#at = this.#textEnd = value.start + 4
+  }
+
+  /** Returns the next byte, or 0 at the end. */
+  next(): number {
+    const { bytes, end } = this.#value
+    while (this.#at === this.#textEnd) {
+      if (this.#at === end) return 0
+      this.#textEnd += 4 + Math.max(readI32(bytes, this.#at), 0)
+      this.#at += 4
+    }
+    return bytes[this.#at++]
+  }
+}
+
 export class HstoreType extends BaseType {
   parse(text: string): Hstore {
     return new Reader(text).read()
@@ -243,14 +268,25 @@ export class HstoreType extends BaseType {
     return new StoredHstore(shared, at, at + end - start)
   }
 
+  #stored(value: Hstore): StoredHstore {
+    if (value instanceof StoredHstore) return value
+    if (value.stored === undefined) {
+      const out = scratch()
+      this.encode(value, out)
+      value.stored = this.decode(out.buffer, 0, out.length) as StoredHstore
+      release(out)
+    }
+    return value.stored
+  }
+
   override compare(a: Hstore, b: Hstore): number {
-    // The key begins with all texts as one, so the first characters that differ decide.
-    for (let i = 0; i < 2 * Math.min(a.keys.length, b.keys.length); i++) {
-      const one = (i % 2 === 0 ? a.keys : a.values)[i >> 1]
-      const other = (i % 2 === 0 ? b.keys : b.values)[i >> 1]
-      if (one === other) continue
-      if (one === null || other === null || one.startsWith(other) || other.startsWith(one)) break
-      return Math.sign(compareText(one, other))
+    // The key begins with all texts as one, so the first bytes that differ decide.
+    const one = new TextCursor(this.#stored(a))
+    const other = new TextCursor(this.#stored(b))
+    for (let byte = -1; byte !== 0;) {
+      byte = one.next()
+      const order = byte - other.next()
+      if (order !== 0) return Math.sign(order)
     }
     return compareByKey(this, a, b)
   }

@@ -25,6 +25,10 @@ export interface Match {
 }
 
 const maxPatternLength = 1 << 20
+/** Limit: a longer result must reserve its memory piece by piece. */
+const maxUncountedLength = 1 << 16
+
+const noGroups: Match['groups'] = []
 
 function tooComplex(): DbError {
   return new DbError('invalid_regular_expression', 'invalid regular expression: regular expression is too complex', {
@@ -99,6 +103,16 @@ export class Regexp {
     return endless ? this.#limited(() => Array.from(found, kept)) : found
   }
 
+  /** Replaces all matches with a literal text in one call of JavaScript's engine. Undefined if that could differ or take long. */
+  replaceAll(text: string, replacement: string): string | undefined {
+    const { branches, mixed } = this.#part
+    if (branches || mixed || text.length > this.#longest || /[$\\]/.test(replacement)) return undefined
+    const longestResult = (text.length + 1) * (replacement.length + 1)
+    if (longestResult > maxUncountedLength) return undefined
+    progress(longestResult)
+    return text.replace(this.#search, replacement)
+  }
+
   *#matches(text: string, start: number, most: number): Iterable<Match> {
     let at = start
     for (let n = 0; n < most && at <= text.length; n++) {
@@ -137,7 +151,7 @@ export class Regexp {
     const { index } = found
     if (automaton?.find(text, index, prefers, true)) return this.#between(text, index, automaton.end)
     if (ambiguous) return this.#between(text, index, index + this.#preferred(text, found)[0].length)
-    return { index, text: found[0], groups: found.slice(1) }
+    return { index, text: found[0], groups: found.length === 1 ? noGroups : found.slice(1) }
   }
 
   /** Without an automaton: asks the engine for a longer match at the same start, or a shorter one, until there is none. */

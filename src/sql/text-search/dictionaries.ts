@@ -108,15 +108,16 @@ function stopWords(language: string | undefined): ReadonlySet<string> {
 
 function snowball(language: string, stops: ReadonlySet<string>): Dictionary {
   let stem: Stemmer | undefined
-  const known = new Map<string, string | undefined>()
+  /** A stop word has the empty lexeme. */
+  const known = new Map<string, string>()
   return (word) => {
     const found = known.get(word)
-    if (found !== undefined || known.has(word)) return found
+    if (found !== undefined) return found === '' ? undefined : found
     stem ??= stemmerOf(language)
     const lower = lowerCase(word)
     const lexeme = stops.has(lower) ? undefined : utf8Length(word) > longest ? lower : stem(lower) || lower
     if (known.size === knobs.maxCachedLexemes) known.clear()
-    known.set(word, lexeme)
+    if (lexeme !== '') known.set(word, lexeme ?? '')
     return lexeme
   }
 }
@@ -149,7 +150,7 @@ export function makeDictionary({ template, parameters }: SearchDictionary): Dict
   if (accepts === undefined) throw new DbError('syntax_error', 'accept requires a Boolean value')
   return (word) => {
     const lower = lowerCase(word)
-    return lower === '' || stops.has(lower) ? undefined : accepts ? lower : null
+    return lower === '' || (stops.size > 0 && stops.has(lower)) ? undefined : accepts ? lower : null
   }
 }
 

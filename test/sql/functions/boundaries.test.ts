@@ -17,6 +17,8 @@ const texts = [
   'İΣ ßx_y1z',
   '𐐨𐐨 😀é',
   'a"b\\',
+  "élan VITAL×ßa ªb 3ème o'Neil",
+  'µ ÿ aÿ',
   ...[11, 12, 20, 21, 25, 57, 1100].map((n) => 'ab '.repeat(n).slice(-n)),
 ]
 const times = ['0044-03-15 10:00:00 BC', '1714-01-01 00:00:00.000001', '1999-12-31 23:59:59.5', '12345-06-07 08:09:10']
@@ -60,6 +62,19 @@ const cases: readonly (readonly [expression: string, first: readonly string[], s
   ['hashint8($1::int8), hashint8extended($1::int8, $2::int8), hashfloat8extended(0, $2::int8)', integers, integers],
   ["initcap($1), lower($1), translate($1, 'a😀a', 'é'), reverse($1), to_json($1::text), hashtext($1)", texts],
   ["encode(convert_to($1, 'utf8'), 'base64'), show_trgm($1), strict_word_similarity('ab y1z', $1)", texts],
+  ['similarity($1, $2)', texts, texts],
+  [
+    "regexp_replace($1, $2, '#', 'g'), regexp_replace($1, $2, '$&', 'gi')",
+    texts,
+    ['', 'b*', '.', 'a+?', '\\m', '$', 'a|ab'],
+  ],
+  ['split_part($1::citext, $2::citext, 1), split_part($1::citext, $2::citext, 3)', texts, [' ', 'B', '_', '\\', '']],
+  ['lpad($1, 9, $2), rpad($1, 9, $2), quote_literal($1)', texts, ['0', '😀', 'ab']],
+  [
+    'date_trunc($2, $1::timestamptz), extract(isodow from $1::timestamptz)',
+    times,
+    ['milliseconds', 'hour', 'day', 'week', 'month'],
+  ],
   ["format($1, 'x', null, 3)", templates],
   ['($1 || $2)::timestamptz, to_json(($1 || $2)::timestamptz)', times.slice(1), zones],
   ["to_json($1::timestamp), $1::date, date_bin('17 min', $1::timestamp, $2::timestamp)", times, times],
@@ -68,7 +83,7 @@ const cases: readonly (readonly [expression: string, first: readonly string[], s
   ['$1::jsonb @? $2::jsonpath', documents, paths],
 ]
 
-const setup = `create extension pg_trgm;
+const setup = `create extension pg_trgm; create extension citext;
   create function attempt(expression text) returns text language plpgsql set timezone = 'Europe/Berlin' as $$
   declare result text;
   begin

@@ -122,6 +122,8 @@ function decade(year: number): number {
 
 /** Fields of the date, or undefined. */
 function datePart(unit: Unit, day: number): number | undefined {
+  if (unit === 'dow') return weekday(day)
+  if (unit === 'isodow') return weekday(day) || 7
   const { year, month, day: monthDay } = civilOf(day)
   switch (unit) {
     case 'day':
@@ -144,10 +146,6 @@ function datePart(unit: Unit, day: number): number | undefined {
       const iso = isoWeek(day).year
       return iso > 0 ? iso : iso - 1
     }
-    case 'dow':
-      return weekday(day)
-    case 'isodow':
-      return weekday(day) === 0 ? 7 : weekday(day)
     case 'doy':
       return day - daysOf(year, 1, 1) + 1
     default:
@@ -294,27 +292,24 @@ function asFloat(extract: (name: string, value: any, context: TypeContext) => Nu
   }
 }
 
-/** Truncates a local timestamp; `day` says whether the unit is a day or longer. */
+const unitMicros = new Map<Unit, number>([
+  ['microsecond', 1],
+  ['millisecond', 1000],
+  ['second', 1e6],
+  ['minute', 60e6],
+  ['hour', 3600e6],
+  ['day', dayMicros],
+])
+
 function truncateLocal(unit: Unit, name: string, value: Micros, typeName: string): Micros {
   const day = dayOf(value)
   const time = timeOf(value, day)
+  const size = unitMicros.get(unit)
+  if (size !== undefined) return microsOf(day, Math.floor(time / size) * size)
+  if (unit === 'week') return microsOf(day - ((weekday(day) + 6) % 7), 0)
   const { year, month } = civilOf(day)
   const yearStart = (first: number) => microsOf(daysOf(first, 1, 1), 0)
   switch (unit) {
-    case 'microsecond':
-      return value
-    case 'millisecond':
-      return microsOf(day, time - (time % 1000))
-    case 'second':
-      return microsOf(day, time - (time % 1e6))
-    case 'minute':
-      return microsOf(day, time - (time % 60e6))
-    case 'hour':
-      return microsOf(day, time - (time % 3600e6))
-    case 'day':
-      return microsOf(day, 0)
-    case 'week':
-      return microsOf(day - ((weekday(day) + 6) % 7), 0)
     case 'month':
       return microsOf(daysOf(year, month, 1), 0)
     case 'quarter':
@@ -338,14 +333,12 @@ function truncateTimestamp(name: string, value: Micros): Micros {
   return checkTimestamp(truncateLocal(unit, name, value, timestampName))
 }
 
-const shortUnits = new Set<Unit>(['microsecond', 'millisecond', 'second', 'minute', 'hour'])
-
 function truncateZoned(name: string, value: Micros, zone: Zone): Micros {
   if (isInfinite(value)) return value
   const unit = unitOf(name, timestamptzName)
   const { local, offset } = localTime(value, zone)
   const truncated = truncateLocal(unit, name, local, timestamptzName)
-  if (shortUnits.has(unit)) return checkTimestamp(addMicros(truncated, -offset * 1e6))
+  if (unit !== 'day' && unitMicros.has(unit)) return checkTimestamp(addMicros(truncated, -offset * 1e6))
   return toUtc(truncated, zone)
 }
 

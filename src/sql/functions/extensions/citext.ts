@@ -4,10 +4,11 @@
  * Not here: LIKE and regular expressions, whose operators are those of text that pass over case (like.ts, regexp.ts).
  */
 
-import { cachedParser } from '../../regexp/parse-cache.ts'
+import { cachedParser, lastParsed } from '../../regexp/parse-cache.ts'
 import { foldCitext } from '../../types/extensions/citext.ts'
 import { citextOid } from '../../types/oids.ts'
 import { builtinType } from '../../types/registry.ts'
+import { splitAt } from '../../types/string/code-points.ts'
 import { lowerCase, upperCase } from '../../types/string/letter-case.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 import { hashCode } from '../hash.ts'
@@ -21,6 +22,9 @@ const flagsOf = (flags = ''): string => (flags.includes('c') ? flags : `${flags}
 
 /** A text as a regular expression that finds it. */
 const literal = cachedParser((text) => text.replace(/[^a-zA-Z_0-9]/gu, '\\$&'))
+
+/** Whether a text is one ASCII character other than a letter. */
+const isCaseless = lastParsed((text) => /^[ -@[-`{-~]$/.test(text))
 
 const comparisons: Record<string, FunctionCode> = {
   citext_eq: (a: string, b: string) => a === b || foldCitext(a) === foldCitext(b),
@@ -50,7 +54,9 @@ export const citextCode: Record<string, FunctionCode> = {
   'strpos(citext,citext)': (a, part) => textCode.textpos(lowerCase(a), lowerCase(part)),
   'replace(citext,citext,citext)': (a, from, to) => regexpCode.textregexreplace(a, literal(from), to, 'gi'),
   'split_part(citext,citext,int4)': (a, delimiter, n) =>
-    regexpCode.regexp_split_to_array(a, literal(delimiter), 'i').items[n - 1] ?? null,
+    (isCaseless(delimiter)
+      ? splitAt(a, delimiter)
+      : regexpCode.regexp_split_to_array(a, literal(delimiter), 'i').items)[n - 1] ?? null,
   'translate(citext,citext,text)': (a, from, to) =>
     textCode.translate(textCode.translate(a, lowerCase(from), to), upperCase(from), to),
 }

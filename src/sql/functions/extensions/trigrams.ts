@@ -14,7 +14,7 @@ import { lastParsed } from '../../regexp/parse-cache.ts'
 import { arrayOf } from '../../types/container/array.ts'
 import { textOid } from '../../types/oids.ts'
 import { lowerCase } from '../../types/string/letter-case.ts'
-import { legacyCrc } from '../../types/string/tsquery.ts'
+import { legacyCrcStep } from '../../types/string/tsquery.ts'
 import type { TypeContext } from '../../types/type.ts'
 import type { FunctionCode, FunctionMaker } from '../function.ts'
 
@@ -22,10 +22,13 @@ const signs = 0x808080
 
 export const wordsOf = /[\p{Alphabetic}\p{Nd}]+/gu
 
-/** The first three bytes of the CRC count. */
-function hashed(letters: string): number {
-  const crc = legacyCrc(letters)
-  return (((crc & 0xff) << 16) | (crc & 0xff00) | ((crc >>> 16) & 0xff)) ^ signs
+/** Adds the UTF-8 of a code point to a CRC. */
+function withLetter(before: number, code: number): number {
+  if (code < 0x80) return legacyCrcStep(before, code)
+  let following = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3
+  let crc = legacyCrcStep(before, ((0xff80 >> following) & 0xff) | (code >> (6 * following)))
+  while (following-- > 0) crc = legacyCrcStep(crc, 0x80 | ((code >> (6 * following)) & 0x3f))
+  return crc
 }
 
 /** Calls `take` with the trigrams of three neighbours each, in their order. */
@@ -40,13 +43,17 @@ export function cutTrigrams(letters: string, take: (trigram: number) => void): v
 }
 
 function trigramOf(a: number, b: number, c: number): number {
-  return (a | b | c) < 0x80 ? ((a << 16) | (b << 8) | c) ^ signs : hashed(String.fromCodePoint(a, b, c))
+  if ((a | b | c) < 0x80) return ((a << 16) | (b << 8) | c) ^ signs
+  // The first three bytes of the CRC count.
+  const crc = ~withLetter(withLetter(withLetter(-1, a), b), c)
+  return (((crc & 0xff) << 16) | (crc & 0xff00) | ((crc >>> 16) & 0xff)) ^ signs
 }
 
 const wordLetter = /[\p{Alphabetic}\p{Nd}]/u
 
 /** Takes a code point in lower case. */
 function isWordLetter(code: number): boolean {
+  if (code >= 0xc0 && code < 0x250) return code !== 0xd7 && code !== 0xf7
   if (code > 0x7f) return wordLetter.test(String.fromCodePoint(code))
   return (code >= 0x61 && code <= 0x7a) || (code >= 0x30 && code <= 0x39)
 }
@@ -79,7 +86,7 @@ export function trigramsOf(text: string): number[] {
   return count === all.length ? all : all.slice(0, count)
 }
 
-/** Allocating a typed array takes longer than sorting a short one. */
+/** Allocating a typed array takes longer than sorting or hashing a short one. */
 const sortSpace = new Int32Array(1024)
 
 /** Trigrams in the order of the text, and where words end among them. */
@@ -99,18 +106,24 @@ function share(common: number, one: number, other: number): number {
   return Math.fround(common / (one + other - common))
 }
 
+/** Takes trigrams in any order, with repetitions. A slot of the hash table holds a trigram above a bit for each list that has it. */
 function similarity(a: readonly number[], b: readonly number[]): number {
   if (a.length === 0 || b.length === 0) return 0
+  const shift = Math.max(Math.clz32(a.length + b.length) - 1, 7)
+  const mask = -1 >>> shift
+  const slots = mask < sortSpace.length ? sortSpace.fill(0, 0, mask + 1) : new Int32Array(mask + 1)
+  let distinct = 0
   let common = 0
-  let i = 0
-  let k = 0
-  while (i < a.length && k < b.length) {
-    const order = a[i] - b[k]
-    if (order === 0) common++
-    if (order <= 0) i++
-    if (order >= 0) k++
-  }
-  return share(common, a.length, b.length)
+  for (let list = 1; list <= 2; list++)
+    for (const trigram of list === 1 ? a : b) {
+      let at = Math.imul(trigram, 0x9e3779b1) >>> shift
+      for (let probes = 0; slots[at] !== 0 && slots[at] >> 2 !== trigram; at = (at + 1) & mask)
+        if (++probes > 16) charge(1)
+      if (slots[at] === 0) distinct++
+      else if ((slots[at] & list) === 0) common++
+      slots[at] |= (trigram << 2) | list
+    }
+  return Math.fround(common / distinct)
 }
 
 /** For each trigram of a list, the index of its next occurrence, or the list's length. */
@@ -160,8 +173,8 @@ type Measuring = () => (a: string, b: string) => number
 
 const measures: Readonly<Record<Measure, Measuring>> = {
   similarity: () => {
-    const ofA = lastParsed(trigramsOf)
-    const ofB = lastParsed(trigramsOf)
+    const ofA = lastParsed((text) => allTrigrams(text))
+    const ofB = lastParsed((text) => allTrigrams(text))
     return (a, b) => similarity(ofA(a), ofB(b))
   },
   word: () => {

@@ -164,22 +164,27 @@ export function columnsOf(row: SqlRecord, type: Type): readonly string[] {
   return anonymousNames[row.values.length] ?? numberedNames(row.values.length)
 }
 
+function fieldFormsOf(context: TypeContext): (types: readonly Type[]) => JsonForm[] {
+  const formOf = formsOf(context)
+  return lastParsed((types: readonly Type[]) => types.map(({ oid }) => formOf(oid)))
+}
+
 function rowForm(type: Type, context: TypeContext): JsonForm {
   const layoutOf = lastParsed((names: readonly string[]) => {
     const order = keyOrder(names, 'last')
     return { order, keys: order.map((i) => names[i]) }
   })
-  const formOf = formsOf(context)
+  const fieldForms = fieldFormsOf(context)
   return {
     scalar: false,
     structured: true,
-    text: (row: SqlRecord) => rowText(row, columnsOf(row, type), formOf, ','),
+    text: (row: SqlRecord) => rowText(row, columnsOf(row, type), fieldForms(row.types), ','),
     tree(row: SqlRecord) {
-      const values = row.values.map((item, i) => (item === null ? jsonNull : formOf(row.types[i].oid).tree(item)))
+      const forms = fieldForms(row.types)
       const { order, keys } = layoutOf(columnsOf(row, type))
       return new JsonObject(
         keys,
-        order.map((i) => values[i]),
+        order.map((i) => treeOf(row.values[i], forms[i])),
       )
     },
   }
@@ -188,16 +193,11 @@ function rowForm(type: Type, context: TypeContext): JsonForm {
 /** The rows of a query share their names. */
 const quotedNames = new WeakMap<readonly string[], string[]>()
 
-function rowText(
-  row: SqlRecord,
-  names: readonly string[],
-  formOf: (oid: number) => JsonForm,
-  separator: string,
-): string {
+function rowText(row: SqlRecord, names: readonly string[], forms: readonly JsonForm[], separator: string): string {
   let keys = quotedNames.get(names)
   if (keys === undefined) quotedNames.set(names, (keys = names.map((name) => `${quoteJson(name)}:`)))
   // Joining gives a flat string. An aggregate would keep every piece of a concatenation.
-  const parts = row.values.map((item, i) => keys[i] + (item === null ? 'null' : formOf(row.types[i].oid).text(item)))
+  const parts = row.values.map((item, i) => keys[i] + textOf(item, forms[i]))
   return `{${parts.join(separator)}}`
 }
 
@@ -278,8 +278,9 @@ export const jsonOutputMakers: Record<string, FunctionMaker> = {
   row_to_json: (site, context) => jsonForm(site.argTypes[0], context).text,
   row_to_json_pretty: (site, context) => {
     const type = context.types.type(site.argTypes[0])
-    const formOf = formsOf(context)
-    return (row: SqlRecord, pretty: boolean) => rowText(row, columnsOf(row, type), formOf, pretty ? ',\n ' : ',')
+    const fieldForms = fieldFormsOf(context)
+    return (row: SqlRecord, pretty: boolean) =>
+      rowText(row, columnsOf(row, type), fieldForms(row.types), pretty ? ',\n ' : ',')
   },
   json_build_object: buildObject,
   json_build_array: buildArray,

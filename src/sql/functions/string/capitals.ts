@@ -1,6 +1,8 @@
 /** lower, upper and initcap. A word is a run of letters and digits, or under an ICU collation lies between Unicode's word boundaries. */
 
 import { charge } from '../../../base/index.ts'
+import { release, scratch } from '../../types/scratch.ts'
+import { decodeLatin1 } from '../../types/string/code-points.ts'
 import { type CaseRules, caseRules, upperCase } from '../../types/string/letter-case.ts'
 import type { FunctionMaker } from '../function.ts'
 import { TextBuilder } from './text-builder.ts'
@@ -29,6 +31,28 @@ function titledWord(word: string, rules: CaseRules): string {
 }
 
 const alphanumeric = /[\p{L}\p{N}]/u
+
+/** By Latin-1 code, plus 256 inside a word: the resulting code, plus 256 if the word goes on. -1 if it is beyond Latin-1. */
+const latinSteps = Int16Array.from({ length: 512 }, (_, i) => {
+  const letter = String.fromCharCode(i & 0xff)
+  const code = caseRules.unicode[i < 256 ? 'upper' : 'lower'](letter).charCodeAt(0)
+  return code > 0xff ? -1 : code + (alphanumeric.test(letter) ? 256 : 0)
+})
+
+/** Under the default rules. Returns undefined unless the text and the result are Latin-1. */
+function latinCapitals(text: string): string | undefined {
+  const out = scratch()
+  out.reserve(text.length)
+  const { buffer } = out
+  let step = 0
+  for (let at = 0; at < text.length && step >= 0; at++) {
+    const code = text.charCodeAt(at)
+    buffer[at] = step = code > 0xff ? -1 : latinSteps[(step & 256) | code]
+  }
+  const result = step < 0 ? undefined : decodeLatin1(buffer, 0, text.length)
+  release(out)
+  return result
+}
 
 function initialCapitals(text: string, rules: CaseRules): string {
   const out = new TextBuilder()
@@ -67,5 +91,5 @@ export const caseMakers: Record<string, FunctionMaker> = {
   initcap:
     ({ caseRules: rules = caseRules.unicode }) =>
     (text: string) =>
-      initialCapitals(text, rules),
+      (rules === caseRules.unicode ? latinCapitals(text) : undefined) ?? initialCapitals(text, rules),
 }

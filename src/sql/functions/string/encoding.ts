@@ -6,15 +6,17 @@
 
 import { hash } from 'node:crypto'
 import { DbError } from '../../../base/index.ts'
-import { cachedParser } from '../../regexp/parse-cache.ts'
+import { cachedParser, lastParsed } from '../../regexp/parse-cache.ts'
 import { forNative, scratch, takeBytes, utf8Bytes } from '../../types/scratch.ts'
 import { formatHex, parseEscape, parseHex } from '../../types/string/bytea.ts'
 import { codePointLength, decodeLatin1 } from '../../types/string/code-points.ts'
 import type { FunctionCode } from '../function.ts'
 import { TextBuilder } from './text-builder.ts'
 
+const formatOf = lastParsed((name) => name.toLowerCase())
+
 function encode(bytes: Uint8Array, format: string): string {
-  switch (format.toLowerCase()) {
+  switch (formatOf(format)) {
     case 'hex':
       return formatHex(bytes)
     case 'base64':
@@ -42,7 +44,7 @@ function encodeEscape(bytes: Uint8Array): string {
 }
 
 function decode(text: string, format: string): Uint8Array {
-  switch (format.toLowerCase()) {
+  switch (formatOf(format)) {
     case 'hex':
       return parseHex(text)
     case 'base64':

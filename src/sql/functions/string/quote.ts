@@ -38,6 +38,7 @@ export function quoteIdentifier(name: string): string {
 
 /** With backslashes it becomes an escape string, E'…'. */
 export function quoteLiteral(text: string): string {
+  if (!/['\\]/.test(text)) return `'${text}'`
   const body = replaceText(replaceText(text, "'", "''"), '\\', '\\\\')
   return text.includes('\\') ? `E'${body}'` : `'${body}'`
 }

@@ -89,6 +89,8 @@ function expand(replacement: string, match: Match): string {
 
 /** Replaces match number `n` from `start` on, all of them when `n` is 0. */
 function replace(text: string, regexp: Regexp, replacement: string, start: number, n: number): string {
+  const whole = start === 0 && n === 0 ? regexp.replaceAll(text, replacement) : undefined
+  if (whole !== undefined) return whole
   const out = new TextBuilder()
   let from = 0
   let count = 0

@@ -10,17 +10,18 @@ const maxConcatenated = 8
 export class TextBuilder {
   #text = ''
   #count = 0
-  readonly #pieces: string[] = []
+  #pieces: string[] | undefined
 
   /** Throws out_of_memory and query_canceled. */
   add(piece: string): void {
     reserve(2 * piece.length + 1)
-    if (this.#count++ < Math.min(maxConcatenated, knobs.textPiecesPerChunk)) this.#text += piece
-    else if (this.#pieces.push(piece) === knobs.textPiecesPerChunk) this.#text += this.#pieces.splice(0).join('')
+    if (this.#count++ < maxConcatenated) this.#text += piece
+    else if ((this.#pieces ??= []).push(piece) === knobs.textPiecesPerChunk)
+      this.#text += this.#pieces.splice(0).join('')
   }
 
   finish(): string {
-    return this.#pieces.length === 0 ? this.#text : this.#text + this.#pieces.join('')
+    return this.#pieces === undefined ? this.#text : this.#text + this.#pieces.join('')
   }
 }
 

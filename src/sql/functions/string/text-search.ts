@@ -136,7 +136,7 @@ function setWeight(vector: TsVector, letter: string, only?: SqlArray): TsVector 
 /** The second document after the first. */
 function concatenate(a: TsVector, b: TsVector): TsVector {
   let last = 0
-  for (const own of a.places) for (const p of own ?? []) last = Math.max(last, positionOf(p))
+  for (const own of a.places) if (own !== undefined) last = Math.max(last, positionOf(own[own.length - 1]))
   const words: string[] = []
   const places: (Places | undefined)[] = []
   for (let i = 0, j = 0; i < a.length || j < b.length;) {

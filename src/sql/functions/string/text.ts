@@ -62,6 +62,7 @@ function pad(text: string, length: number, fill: string, left: boolean): string 
   if (missing <= 0) return slicePoints(text, 0, wanted)
   if (fill === '') return text
   reserve(2 * missing)
+  if (fill.length === 1) return left ? fill.repeat(missing) + text : text + fill.repeat(missing)
   if (isPlain(text) && isPlain(fill)) return left ? text.padStart(wanted, fill) : text.padEnd(wanted, fill)
   const points = [...fill]
   const padding = fill.repeat(Math.floor(missing / points.length)) + points.slice(0, missing % points.length).join('')

@@ -124,6 +124,9 @@ class NamedZone extends ChangingZone implements Zone {
   readonly name: string
   #starts: number[] | undefined
   #offsets: number[] = []
+  #isFixed = false
+  /** The index of the last offset that was found. The next instant usually has the same. */
+  #last = 0
   #asked = 0
   /** As tools/zone-labels.ts writes them: the runtime has letters for American zones only. */
   #letters: string[] | undefined
@@ -135,7 +138,7 @@ class NamedZone extends ChangingZone implements Zone {
 
   get isFixed(): boolean {
     if (this.#starts === undefined) this.#load()
-    return this.#offsets.every((o) => o === this.#offsets[0])
+    return this.#isFixed
   }
 
   #load(): number[] {
@@ -149,6 +152,7 @@ class NamedZone extends ChangingZone implements Zone {
       this.#offsets.push(at.offsetNanoseconds / 1e9)
     }
     this.#starts = starts
+    this.#isFixed = this.#offsets.every((offset) => offset === this.#offsets[0])
     return starts
   }
 
@@ -162,12 +166,14 @@ class NamedZone extends ChangingZone implements Zone {
     }
     let low = 0
     let high = starts.length - 1
+    const last = this.#last
+    if (last < high && starts[last] <= unixSeconds && unixSeconds < starts[last + 1]) return this.#offsets[last]
     while (low < high) {
       const middle = (low + high + 1) >> 1
       if (starts[middle] <= unixSeconds) low = middle
       else high = middle - 1
     }
-    return this.#offsets[low]
+    return this.#offsets[(this.#last = low)]
   }
 
   abbreviation(unixSeconds: number): string {

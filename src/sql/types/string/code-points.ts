@@ -8,7 +8,11 @@ const surrogate = /[\ud800-\udfff]/
 
 /** Whether units and code points are the same in this text. */
 export function isPlain(text: string): boolean {
-  return !surrogate.test(text)
+  const { length } = text
+  // A loop over a few characters is faster than a regular expression.
+  if (length > 8) return !surrogate.test(text)
+  for (let i = 0; i < length; i++) if ((text.charCodeAt(i) & 0xf800) === 0xd800) return false
+  return true
 }
 
 export function codePointLength(text: string): number {

@@ -345,11 +345,13 @@ const table = Int32Array.from({ length: 256 }, (_, byte) => {
   return c
 })
 
-/** PostgreSQL's old CRC-32: the reflected table, shifted the other way. */
-export function legacyCrc(text: string): number {
+/** Adds a byte to PostgreSQL's old CRC-32: the reflected table, shifted the other way. */
+export const legacyCrcStep = (crc: number, byte: number): number => table[(crc >>> 24) ^ byte] ^ (crc << 8)
+
+function legacyCrc(text: string): number {
   let crc = -1
   const out = scratch()
-  for (let i = 0, length = out.utf8(text); i < length; i++) crc = table[(crc >>> 24) ^ out.buffer[i]] ^ (crc << 8)
+  for (let i = 0, length = out.utf8(text); i < length; i++) crc = legacyCrcStep(crc, out.buffer[i])
   release(out)
   return ~crc
 }

@@ -178,8 +178,10 @@ export const placeOf = (position: number, weight: number) => (weight << 14) | Ma
 
 /** Of a position that is there twice the greater weight counts. */
 export function mergedPlaces(places: number[]): Places {
-  if (places.some((place, i) => i > 0 && positionOf(places[i - 1]) >= positionOf(place)))
-    places.sort((a, b) => positionOf(a) - positionOf(b) || b - a)
+  let ascending = 1
+  while (ascending < places.length && positionOf(places[ascending - 1]) < positionOf(places[ascending])) ascending++
+  if (ascending < places.length) places.sort((a, b) => positionOf(a) - positionOf(b) || b - a)
+  else if (places.length <= maxPlaces) return places
   const out: number[] = []
   for (const place of places) {
     if (out.length > 0 && positionOf(out[out.length - 1]) === positionOf(place)) continue

@@ -178,3 +178,16 @@ test('jsonb fields, lengths and subnet tests read stored bytes, and agree with t
   assert.equal(await value(`select count(*) from stored where doc -> 'a' ->> 'é' = '8'`), '1')
   assert.ok(documents.callCount() < 1000, `${documents.callCount()} documents`)
 })
+
+test('a jsonb boolean stays apart from the other values of its vector', async () => {
+  await db.script(`create table flags as select g, (array['{"a":true}', '{"a":{"x":1}}', '{"a":1}'])[1 + (g - 1) % 3]::jsonb doc
+    from generate_series(1, 3000) g`)
+  for (const [sql, expected] of [
+    ["count(doc #> '{a}' -> 'x') from flags", '1000'],
+    ["count(*) from flags where jsonb_typeof(case when g % 2 = 0 then 'true'::jsonb else '1' end) = 'number'", '1500'],
+    ["count(distinct doc #> '{a}') from flags", '3'],
+    ["count(*) from (select doc #> '{a}' from flags where g % 3 <> 2 group by 1) s", '2'],
+    ["count(*) from flags a join (values ('true'::jsonb)) b (v) on a.doc #> '{a}' = b.v", '1000'],
+  ])
+    assert.equal(await value(`select ${sql}`), expected, sql)
+})

@@ -31,7 +31,7 @@ export const samples: Record<string, string[]> = {
   'char(3)': ['a', 'abc', ''],
   bytea: ['\\x00', '\\xff00', ''],
   uuid: ['00000000-0000-0000-0000-000000000000', 'ffffffff-ffff-ffff-ffff-ffffffffffff'],
-  jsonb: ['{"a": 1}', '[]', 'null'],
+  jsonb: ['true', '1', '{"a": 1}', '[]', 'null', 'false', '0', '1.0'],
   'int4[]': ['{1,2}', '{}', '{{NULL}}'],
   inet: ['10.0.0.1', '::/0'],
   mood: ['sad', 'glad'],

@@ -254,7 +254,7 @@ class Merge {
     if (from.isConstant && from.valueAt(0) === null) return
     if (vector.values === undefined && from.unbox(this.#arena)) {
       if (vector.kind === 'unknown') [vector.kind, vector.scale] = [from.kind, from.scale]
-      if (vector.scale === from.scale) {
+      if (vector.kind === from.kind && vector.scale === from.scale) {
         const { numbers, nulls = noNulls } = from
         for (let i = 0; i < count; i++) {
           vector.numbers[rows[i]] = numbers[i]

@@ -68,7 +68,12 @@ export class KeyCodes {
   /** Writes row i's code to `out[at + i * stride]`. @param adds otherwise new values all get the code of no known one */
   encode(vector: Vector, type: Type, adds: boolean, out: Float64Array, at: number, stride: number, arena: Arena): void {
     const { count, entries, bytes, nulls } = vector
-    if (vector.hasNumbers && writeNumbers(vector, out, at, stride)) {
+    // The jsonb values true and 1 differ.
+    if (
+      vector.hasNumbers &&
+      (vector.kind !== 'boolean' || type.storage === 'bool') &&
+      writeNumbers(vector, out, at, stride)
+    ) {
       if (nulls !== undefined) for (let i = 0; i < count; i++) if (nulls[i] !== 0) out[at + i * stride] = nullCode
     } else if (entries !== undefined) {
       const { codes } = vector
@@ -107,7 +112,7 @@ export class KeyCodes {
   codeOf(value: Value, type: Type, adds: boolean): number {
     if (typeof value === 'number' && Math.abs(value) < nullCode) return value + 0
     if (value === null || value === undefined) return nullCode
-    if (typeof value === 'boolean') return value ? 1 : 0
+    if (typeof value === 'boolean' && type.storage === 'bool') return value ? 1 : 0
     if (value instanceof Numeric) {
       const { coefficient, scale } = isShort(value) ? value : trimScale(value)
       if (typeof coefficient === 'number' && Math.abs(coefficient) < maxCoefficient && scale <= maxScale)

@@ -263,8 +263,7 @@ function unboxValues(vector: Vector, values: readonly Value[], arena: Arena): vo
     } else if (kind === 'decimal') {
       if (value.scale !== scale || !Number.isSafeInteger(value.coefficient)) return
       out[i] = value.coefficient
-    } else if (kind === 'boolean') out[i] = value ? 1 : 0
-    else if (typeof value === 'number' && !Number.isNaN(value)) out[i] = value
+    } else if (typeof value === kind && !Number.isNaN(value)) out[i] = Number(value)
     else return
   }
   vector.kind = kind

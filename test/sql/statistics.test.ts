@@ -95,6 +95,10 @@ for (const nodes of [1, 3])
       "to_tsquery('w1 | !invoice') @@ words",
       "words @@ 'inv:*'",
     ])
+    estimates('a search whose query is in FROM', "doc, to_tsquery('invoice') a, to_tsquery('simple', 'done') b", [
+      'words @@ a',
+      "to_tsvector('simple', state) @@ b",
+    ])
     estimates('the expressions of indexes', 'doc', [
       "upper(state) = 'NEW'",
       "upper(state) > 'E'",

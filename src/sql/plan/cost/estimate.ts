@@ -398,6 +398,8 @@ const skew = 4
 function sampled(scope: PlanScope, e: Expr, guess: number): number | undefined {
   const columns = new Map<string, Var>()
   const overParameter = mapVars(e, (v) => {
+    const foreseen = foresee(scope, v)
+    if (foreseen?.varies === false) return foreseen.expr
     columns.set(exprKey(v), v)
     return { kind: 'param', number: 1, type: v.type, typmod: v.typmod }
   })

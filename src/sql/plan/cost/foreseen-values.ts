@@ -1,6 +1,7 @@
 /**
  * Values that an estimate may look at before they are computed: constants, parameters, the time, and the session's settings and
- * role, also inside `(SELECT …)` and SQL functions of one expression. Only built-in functions run, without their errors and notices.
+ * role, also inside `(SELECT …)`, SQL functions of one expression and scalar calls in FROM.
+ * Only built-in functions run, without their errors and notices.
  *
  * An estimate from a parameter or from the session is an assumption of the plan (../parameter-values.ts).
  */
@@ -10,7 +11,7 @@ import { contains } from '../../bind/function-call.ts'
 import { exprKey, mapChildren } from '../../bind/scope.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { mayInspectSession } from '../../functions/registry.ts'
-import type { Expr, Func } from '../../query.ts'
+import type { Entry, Expr, Func } from '../../query.ts'
 import { firstUserOid } from '../../types/oids.ts'
 import type { TypeContext, Value } from '../../types/type.ts'
 import { compile } from '../expressions/compile.ts'
@@ -37,11 +38,20 @@ const roleFunctions: Readonly<Record<string, number>> = {
 }
 const clockValues = /^(current_(timestamp|date|time)|localtime(stamp)?)$/
 
+/** Returns the call of an entry such as `FROM plainto_tsquery($1) q`, which has one row. */
+function scalarCall(entry: Entry | undefined): Expr | undefined {
+  const call = entry?.kind === 'function' && entry.functions.length === 1 ? entry.functions[0].call : undefined
+  return call?.kind === 'func' ? call : undefined
+}
+
 /** Returns undefined if only an execution can compute the value. */
 export function foresee(scope: PlanScope, expr: Expr): Foreseen | undefined {
   if (expr.kind === 'var') {
+    const owner = scope.outer(expr.up)
+    const call = expr.column === 1 ? scalarCall(owner.entry(expr.entry)) : undefined
+    if (call?.type === expr.type) return foresee(owner, call)
     // A subquery sees its parent's value as a column.
-    const source = expr.up > 0 && expr.column > 0 ? scope.outer(expr.up).sources[expr.entry] : undefined
+    const source = expr.up > 0 && expr.column > 0 ? owner.sources[expr.entry] : undefined
     return source?.kind === 'inlined' ? foresee(source.scope, source.exprs[expr.column - 1]) : undefined
   }
   let [isKnown, varies] = [true, false]

@@ -5,12 +5,9 @@
  *
  * Locks only schedule: what decides at commit is the transaction's validated set.
  *
- * Not here: when locks are released (the transaction), the wire's cancel (the session aborts its owner's wait).
+ * Not here: row locks without an entry (row-lock-table.ts), when locks are released (the transaction), the wire's cancel (the session aborts its owner's wait).
  */
 import { assert, DbError, knobs } from '../base/index.ts'
-import { KeyFilter } from './buffer/key-filter.ts'
-import { keyText } from './buffer/key-text.ts'
-import type { LockSet } from './buffer/lock-set.ts'
 import type { WriteCeiling } from './buffer/overlay.ts'
 
 /** Row lock modes, weakest first. */
@@ -208,10 +205,6 @@ export class LockTable {
   readonly #locks = new Map<string, Lock>()
   /** Keys that ACCESS EXCLUSIVE was asked of, and perhaps still is. */
   readonly #closed = new Set<string>()
-  /** Owners of many row locks. Their locks are implicit: one gets an entry in `#locks` only when another owner asks for it. */
-  readonly #implicit = new Map<LockOwner, LockSet>()
-  /** The keys of `#locks`, from the first call of `isUncontested` until no owner has implicit locks. */
-  #filter: KeyFilter | undefined
   readonly #conflicts: readonly number[]
   readonly #describe: (key: string) => string
 
@@ -267,7 +260,7 @@ export class LockTable {
     return true
   }
 
-  /** Adds a holder whose lock was granted on the fast path. */
+  /** Adds a holder whose lock was granted without an entry. */
   grant(owner: LockOwner, key: string, mode: number): void {
     const lock = this.#locks.get(key)
     if (lock === undefined) this.#enter(new Lock(key, owner, 1 << mode))
@@ -298,29 +291,12 @@ export class LockTable {
     return out
   }
 
-  /** From now on the set stands for the owner's locks. The caller adds each lock to it in the step that acquires it. */
-  keepImplicit(owner: LockOwner, locks: LockSet): void {
-    this.#implicit.set(owner, locks)
+  protected hasEntry(key: string): boolean {
+    return this.#locks.has(key)
   }
 
-  /** True if no other owner holds or awaits the key. An owner of implicit locks then locks it by adding it to its set. */
-  isUncontested(owner: LockOwner, key: Uint8Array): boolean {
-    if (owner.waiting !== undefined) return false
-    const filter = (this.#filter ??= new KeyFilter(this.#locks.keys()))
-    if (filter.mayHave(key) && this.#locks.has(keyText(key, 0, key.length))) return false
-    if (this.#implicit.size > 1)
-      for (const [holder, locks] of this.#implicit) if (holder !== owner && heldMode(locks, key) >= 0) return false
-    return true
-  }
-
-  /** Releases all locks of the set. */
-  releaseSet(owner: LockOwner, locks: LockSet): void {
-    if (locks.large) {
-      this.#implicit.delete(owner)
-      if (this.#implicit.size === 0) this.#filter = undefined
-      this.releaseAll(owner)
-    } else for (let id = 0; id < locks.size; id++) if (locks.mode(id) >= 0) this.release(owner, locks.text(id))
-  }
+  /** Runs when an entry is added or removed. */
+  protected countEntry?(key: string, delta: 1 | -1): void
 
   /** Gives up everything that the owner holds. */
   releaseAll(owner: LockOwner): void {
@@ -332,11 +308,9 @@ export class LockTable {
     return (this.modesOf(owner, key) & (1 << mode)) !== 0
   }
 
-  /** Whether another owner's lock conflicts with the mode. */
-  blocks(owner: LockOwner | undefined, key: string, mode: number): boolean {
-    for (const [holder, locks] of this.#implicit)
-      if (holder !== owner && (1 << heldMode(locks, key)) & this.#conflicts[mode]) return true
-    return this.#locks.get(key)?.othersHold(owner, this.#conflicts[mode]) === true
+  /** @param modes a bit set */
+  protected othersHold(owner: LockOwner | undefined, key: string, modes: number): boolean {
+    return this.#locks.get(key)?.othersHold(owner, modes) === true
   }
 
   /** The modes that the owner holds on the key, as a bit set. */
@@ -412,9 +386,9 @@ export class LockTable {
   #take(owner: LockOwner, key: string, mode: number): boolean {
     if (mode === accessExclusive) this.#closed.add(key)
     if (mode >= share) this.fastPath?.contest(key)
-    const lock = this.#locks.get(key) ?? (this.#implicit.size === 0 ? undefined : this.#makeExplicit(owner, key))
+    const lock = this.#locks.get(key)
     if (lock === undefined) {
-      if (!this.#implicit.has(owner)) this.#enter(new Lock(key, owner, 1 << mode))
+      this.#enter(new Lock(key, owner, 1 << mode))
       return true
     }
     const conflicts = this.#conflicts[mode]
@@ -426,24 +400,9 @@ export class LockTable {
     return true
   }
 
-  /** Creates the entry of a key that another owner has locked implicitly. An entry always lists all holders. */
-  #makeExplicit(owner: LockOwner, key: string): Lock | undefined {
-    let lock: Lock | undefined
-    for (const [holder, locks] of this.#implicit) {
-      const mode = holder === owner ? -1 : heldMode(locks, key)
-      if (mode >= 0) (lock ??= new Lock(key, holder, 0)).add(holder, 1 << mode)
-    }
-    if (lock === undefined) return undefined
-    // The other holder's lock may only be assumed.
-    const own = this.#implicit.get(owner)?.modeOf(key) ?? -1
-    if (own >= 0) lock.add(owner, 1 << own)
-    this.#enter(lock)
-    return lock
-  }
-
   #enter(lock: Lock): void {
     this.#locks.set(lock.key, lock)
-    this.#filter?.count(lock.key, 1)
+    this.countEntry?.(lock.key, 1)
   }
 
   /** Where the owner joins the queue: at its end, but before the first who waits for what it holds already. */
@@ -472,13 +431,8 @@ export class LockTable {
     if (this.fastPath !== undefined && !lock.isStrong) this.fastPath.relax(lock.key)
     if (lock.holders.length > 0) return
     if (this.#closed.size > 0) this.#closed.delete(lock.key)
-    if (this.#locks.size > knobs.keptLockEntries && this.#locks.delete(lock.key)) this.#filter?.count(lock.key, -1)
+    if (this.#locks.size > knobs.keptLockEntries && this.#locks.delete(lock.key)) this.countEntry?.(lock.key, -1)
   }
-}
-
-/** Returns another owner's mode on a row, or -1. An owner whose pages are unreadable is assumed to hold it. */
-function heldMode(locks: LockSet, key: string | Uint8Array): number {
-  return locks.pager.consult(() => (typeof key === 'string' ? locks.modeOf(key) : locks.modeOfKey(key)), forUpdate)
 }
 
 function grant(wait: LockWait): void {

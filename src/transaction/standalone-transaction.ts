@@ -1,5 +1,5 @@
 /** A transaction on a standalone node: it takes its locks in the process, and its commit is one log entry. */
-import { assert, END, knobs, probe, ROW, type Step, WAIT } from '../base/index.ts'
+import { assert, END, knobs, ROW, type Step, WAIT } from '../base/index.ts'
 import { checkAppends, mayHaveAppended } from './appends.ts'
 import { addToWriteSet } from './buffer/overlay.ts'
 import { LocalTransaction } from './local-transaction.ts'
@@ -37,16 +37,19 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     if (this.owner.waiting === undefined) this.overlay.pager.check()
     if (policy === 'generated') return END
     if (policy === 'uncontested')
-      return this.tails === undefined && !this.isMade(key) && this.#addToSet(key, mode) ? ROW : END
+      return this.rowLocks.large && this.tails === undefined && !this.isMade(key) && this.#addToSet(key, mode)
+        ? ROW
+        : END
     if (this.isMade(key)) return ROW
     const appended = this.tails === undefined ? END : this.findAppended(key)
     return appended === END ? this.acquireRow(key, mode, policy === 'new' ? 'skip' : policy) : appended
   }
 
   #addToSet(key: Uint8Array, mode: number): boolean {
-    const { rowLocks, store } = this
-    if (!rowLocks.large || store.appenders.size > 0 || !store.rows.isUncontested(this.owner, key)) return false
-    const id = rowLocks.internKey(key, key.length)
+    const { owner, rowLocks, store } = this
+    if (store.appenders.size > 0 || owner.waiting !== undefined || !store.rows.lockImplicitly(owner, rowLocks, key))
+      return false
+    const id = rowLocks.intern(key)
     if (rowLocks.mode(id) < mode) this.noteLock(id, mode, store.visible)
     return true
   }
@@ -55,22 +58,16 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     if (this.#addToSet(key, mode)) return ROW
     const { owner, rowLocks } = this
     const { rows, visible, appenders } = this.store
-    const isLarge = rowLocks.large
-    const text = this.text(key)
-    if (rowLocks.modeOf(text) >= mode) return ROW
+    if (rowLocks.modeOf(key) >= mode) return ROW
     if (appenders.size > 0)
       for (const [other, end] of appenders) if (mayHaveAppended(other, key)) return this.waitUntil(end)
     if (policy === 'wait') {
-      if (!rows.acquire(owner, text, mode)) return this.waitUntil(owner.waiting!.promise)
-    } else if (!rows.tryAcquire(owner, text, mode)) {
+      if (!rows.lock(owner, rowLocks, key, mode)) return this.waitUntil(owner.waiting!.promise)
+    } else if (!rows.tryLock(owner, rowLocks, key, mode)) {
       if (policy === 'skip') return END
       throw rowLockNotAvailable()
     }
-    this.noteRowLock(text, mode, visible)
-    if (rowLocks.large && !isLarge) {
-      probe('setLocks')
-      rows.keepImplicit(owner, rowLocks)
-    }
+    this.noteRowLock(key, mode, visible)
     return ROW
   }
 
@@ -78,8 +75,8 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     return this.lockTableHere(table, mode, wait)
   }
 
-  protected releaseRow(text: string): void {
-    this.store.rows.release(this.owner, text)
+  protected releaseRow(id: number): void {
+    this.store.rows.unlock(this.owner, this.rowLocks, id)
   }
 
   protected override downgradeRows(ids: readonly number[], mode: number): void {

@@ -12,8 +12,9 @@ import type { Io } from '../io/index.ts'
 import type { SpillSpace } from '../storage/index.ts'
 import { type Engine, snapshotTooOld } from '../storage/index.ts'
 import { ActiveTransactions } from './active.ts'
-import { advisoryConflicts, type LockOwner, LockTable, rowConflicts, tableConflicts } from './lock-table.ts'
+import { advisoryConflicts, type LockOwner, LockTable, tableConflicts } from './lock-table.ts'
 import type { OwnedTransaction } from './owned-transaction.ts'
+import { RowLockTable } from './row-lock-table.ts'
 import type { Isolation } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
 
@@ -26,7 +27,7 @@ export abstract class StoreState {
   readonly clock: HybridClock
   /** A cluster node replaces it with that of its cluster version. */
   versionGate = new VersionGate()
-  readonly rows = new LockTable(rowConflicts, () => 'a row')
+  readonly rows = new RowLockTable()
   readonly tables = new LockTable(tableConflicts, (key) => `relation ${key}`)
   readonly advisory = new LockTable(advisoryConflicts, (key) => `advisory lock [${key}]`)
   readonly active = new ActiveTransactions<TransactionState>()

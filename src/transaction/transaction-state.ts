@@ -18,7 +18,7 @@ import { type EngineCursor, type Found, type Span, slabOf } from '../storage/ind
 import { abandoned, type BatchedAccess, RunState, type WantedFetch, type WantedScan } from './batched-access.ts'
 import { IntColumn } from './buffer/columns.ts'
 import { compareRanges } from './buffer/key-table.ts'
-import { keyText } from './buffer/key-text.ts'
+import { keyText, textKey } from './buffer/key-text.ts'
 import { LockSet } from './buffer/lock-set.ts'
 import { addToWriteSet, Overlay, type OverlayEntry } from './buffer/overlay.ts'
 import { isDeletion } from './buffer/staged-writes.ts'
@@ -110,7 +110,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   protected abstract scanSnapshot(span: Span, reverse: boolean, program: ScanProgram | undefined): EngineCursor
   protected abstract scanLatest(span: Span, reverse: boolean, isLocked?: boolean): LatestScan
   /** Releases a lock that has just been removed from `rowLocks`. */
-  protected abstract releaseRow(text: string, mode: number, last: boolean): void
+  protected abstract releaseRow(id: number, mode: number, last: boolean): void
   protected abstract releaseRows(): void
   /** Weakens locks to the mode that `rowLocks` now has. A worker thread has no savepoints of its client, and keeps them. */
   protected downgradeRows?(ids: readonly number[], mode: number): void
@@ -189,7 +189,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   append(key: Uint8Array, keyLength: number, value: Uint8Array, valueLength: number, line = 0): boolean {
     const start = this.tails?.get(storageOfKey(key))?.start
     if (start !== undefined && compareRanges(key, 0, keyLength, start, 0, start.length) < 0) return false
-    if (this.#hasLocksInTails && this.rowLocks.find(keyText(key, 0, keyLength)) >= 0) return false
+    if (this.#hasLocksInTails && this.rowLocks.find(key.subarray(0, keyLength)) >= 0) return false
     if (!this.admitsWrite(valueLength)) return this.overlay.find(key.subarray(0, keyLength)) < 0
     return this.overlay.add(key, keyLength, value, 0, valueLength, this.statement, line)
   }
@@ -332,13 +332,14 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   hasLocked(key: Uint8Array): boolean {
-    const { rowLocks } = this
-    return this.isMade(key) || (rowLocks.large ? rowLocks.modeOfKey(key) : rowLocks.find(this.text(key))) >= 0
+    return this.isMade(key) || this.rowLocks.find(key) >= 0
   }
 
-  /** Records a granted lock. FOR KEY SHARE allows changes to the row, so an upgrade from it takes the new timestamp. */
-  noteRowLock(text: string, mode: number, at: Timestamp): void {
-    this.noteLock(this.rowLocks.intern(text), mode, at)
+  /** Records a granted lock, and returns its id. FOR KEY SHARE allows changes to the row, so an upgrade from it takes the new timestamp. */
+  noteRowLock(key: Uint8Array, mode: number, at: Timestamp): number {
+    const id = this.rowLocks.intern(key)
+    this.noteLock(id, mode, at)
+    return id
   }
 
   protected noteLock(id: number, mode: number, at: Timestamp): void {
@@ -356,7 +357,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
 
   unlockSince(count: number, kept?: Uint8Array): void {
     if (this.isolation === 'serializable') return
-    const id = kept === undefined ? -1 : this.rowLocks.find(this.text(kept))
+    const id = kept === undefined ? -1 : this.rowLocks.find(kept)
     const order = this.#lockOrder
     let remaining = count
     for (let i = count; id >= 0 && i < this.lockCount; i++) {
@@ -370,7 +371,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   /** Releases one row lock, whatever the isolation level. */
   unlockRow(text: string): void {
     const order = this.#lockOrder
-    const id = this.rowLocks.find(text)
+    const id = this.rowLocks.find(textKey(text))
     let at = id < 0 ? -1 : this.lockCount - 1
     while (at >= 0 && order.get(at) !== id) at--
     if (at < 0) return
@@ -385,7 +386,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
       const id = this.#lockOrder.get(--this.lockCount)
       const mode = rowLocks.mode(id)
       rowLocks.release(id)
-      this.releaseRow(rowLocks.text(id), mode, this.lockCount === count)
+      this.releaseRow(id, mode, this.lockCount === count)
     }
   }
 

@@ -1,29 +1,30 @@
 /**
  * The row locks of one transaction, each with its strongest mode and a timestamp.
  *
- * A small set is a map. A `large` one keeps its keys in pages, and the lock table consults it in place of keeping an
- * entry per row. So millions of locks cost no heap and still block only their own rows, and a lock that is taken in key
+ * The keys are bytes, which continue in pages. The lock table consults the set in place of keeping an entry per row
+ * (../row-lock-table.ts). So millions of locks cost no heap and still block only their own rows, and a lock that is taken in key
  * order costs one comparison.
  */
 import { knobs, storageOfKey, type Timestamp } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
 import { IntColumn } from './columns.ts'
-import { KeyTable } from './key-table.ts'
-import { borrowKey, keyText, textKey } from './key-text.ts'
+import { hashOf, KeyTable } from './key-table.ts'
+import { keyText } from './key-text.ts'
 import type { Pager } from './pager.ts'
 
 const float = new Float64Array(1)
 const halves = new Int32Array(float.buffer)
+/** Shared by all sets without a lock. */
+const noKeys = new KeyTable()
 
 /** Locks are identified by dense ids. A released lock keeps its id and has mode -1. */
 export class LockSet {
   /** The number of ids. */
   size = 0
-  #ids: Map<string, number> | undefined
-  readonly #texts: string[] = []
-  /** Replaces the two above in a large set. */
-  #keys: KeyTable | undefined
-  /** Of a large set: the storage ids of the keys that came out of order. */
+  /** The number with which it claims slots of a lock table, or -1. */
+  claim = -1
+  #keys = noKeys
+  /** The storage ids of the keys that came out of order. */
   #unordered: Set<number> | undefined
   /** The calls of `releaseSpan`. Their number is the epoch, and each has released the locks of earlier epochs. */
   #releasedSpans: Span[] | undefined
@@ -48,7 +49,7 @@ export class LockSet {
   }
 
   get large(): boolean {
-    return this.#keys !== undefined
+    return this.size > knobs.explicitRowLocks
   }
 
   /** Whether it has too many locks to visit in one turn of the event loop. */
@@ -56,50 +57,30 @@ export class LockSet {
     return this.size > knobs.maxHandedOverLocks && this.large
   }
 
-  /** Of a large set: false if it has never held the key. */
-  mayHaveHeld(text: string): boolean {
-    return this.#isClosed || this.pager.consult(() => this.#keys!.find(borrowKey(text), 0, text.length) >= 0, true)
+  /** False if it has never held the key. */
+  mayHaveHeld(key: Uint8Array): boolean {
+    return this.#isClosed || this.pager.consult(() => this.#keys.find(key, 0, key.length) >= 0, true)
   }
 
   /** Returns the id of the lock on a key, or -1 if none is held. */
-  find(text: string): number {
-    const id = this.#keys?.find(borrowKey(text), 0, text.length) ?? this.#ids?.get(text) ?? -1
+  find(key: Uint8Array): number {
+    const id = this.#keys.find(key, 0, key.length)
     return id < 0 || this.mode(id) < 0 ? -1 : id
   }
 
   /** Returns the mode in which a key is locked, or -1. */
-  modeOf(text: string): number {
-    const id = this.find(text)
-    return id < 0 ? -1 : this.mode(id)
-  }
-
-  /** As `modeOf`, for a large set. */
-  modeOfKey(key: Uint8Array): number {
-    const id = this.#keys!.find(key, 0, key.length)
+  modeOf(key: Uint8Array): number {
+    const id = this.#keys.find(key, 0, key.length)
     return id < 0 ? -1 : this.mode(id)
   }
 
   /** Returns the id for a key. A new one is not held until `set`. */
-  intern(text: string): number {
-    if (this.#keys === undefined) {
-      const id = (this.#ids ??= new Map()).get(text)
-      if (id !== undefined) return id
-      if (this.size < knobs.explicitRowLocks) {
-        this.#ids.set(text, this.#texts.push(text) - 1)
-        return this.size++
-      }
-      this.#keys = new KeyTable(this.pager)
-      for (const one of this.#texts.splice(0)) this.internKey(borrowKey(one), one.length)
-      this.#ids = undefined
-    }
-    return this.internKey(borrowKey(text), text.length)
-  }
-
-  /** As `intern`, for a large set. */
-  internKey(key: Uint8Array, length: number): number {
-    const id = this.#keys!.intern(key, 0, length)
-    if (id >= this.#keys!.ascending) (this.#unordered ??= new Set()).add(storageOfKey(key))
-    return id < this.size ? id : this.size++
+  intern(key: Uint8Array): number {
+    if (this.#keys === noKeys) this.#keys = new KeyTable(this.pager)
+    const id = this.#keys.intern(key, 0, key.length)
+    if (id < this.size) return id
+    if (id >= this.#keys.ascending) (this.#unordered ??= new Set()).add(storageOfKey(key))
+    return this.size++
   }
 
   set(id: number, mode: number, at: Timestamp): void {
@@ -134,17 +115,22 @@ export class LockSet {
   }
 
   text(id: number): string {
-    const view = this.#keys?.view(id)
-    return view === undefined ? this.#texts[id] : keyText(view.bytes, view.start, view.end)
+    const { bytes, start, end } = this.#keys.view(id)
+    return keyText(bytes, start, end)
   }
 
   key(id: number): Uint8Array {
-    return this.#keys?.copy(id) ?? textKey(this.#texts[id])
+    return this.#keys.copy(id)
+  }
+
+  hash(id: number): number {
+    const { bytes, start, end } = this.#keys.view(id)
+    return hashOf(bytes, start, end)
   }
 
   storage(id: number): number {
-    const view = this.#keys?.view(id)
-    return view === undefined ? storageOfKey(borrowKey(this.#texts[id])) : storageOfKey(view.bytes, view.start)
+    const { bytes, start } = this.#keys.view(id)
+    return storageOfKey(bytes, start)
   }
 
   /** Exact unless the set is bulk. Then a released lock counts too, and one that came out of order anywhere in its storage. */
@@ -154,7 +140,7 @@ export class LockSet {
 
   #mayHoldIn({ start, end }: Span): boolean {
     if (!this.isBulk) return !this.heldIn(start, end).next().done
-    const keys = this.#keys!
+    const keys = this.#keys
     for (const storage of this.#unordered ?? [])
       if (storage >= storageOfKey(start) && (end === undefined || storage <= storageOfKey(end))) return true
     return keys.lowerBound(start) < (end === undefined ? keys.ascending : keys.lowerBound(end))
@@ -163,9 +149,9 @@ export class LockSet {
   /** Returns the ids of the held locks in [start, end). Those that were taken in key order are found by binary search. */
   *heldIn(start: Uint8Array, end: Uint8Array | undefined): Generator<number, void, void> {
     const keys = this.#keys
-    const ascending = keys?.ascending ?? 0
-    const last = end === undefined || keys === undefined ? ascending : keys.lowerBound(end)
-    for (let id = keys?.lowerBound(start) ?? 0; id < last; id++) if (this.mode(id) >= 0) yield id
+    const ascending = keys.ascending
+    const last = end === undefined ? ascending : keys.lowerBound(end)
+    for (let id = keys.lowerBound(start); id < last; id++) if (this.mode(id) >= 0) yield id
     for (let id = ascending; id < this.size; id++) if (this.isHeldIn(id, start, end)) yield id
   }
 
@@ -175,10 +161,9 @@ export class LockSet {
   }
 
   #isIn(id: number, start: Uint8Array, end: Uint8Array | undefined): boolean {
-    return this.#compare(id, start) >= 0 && (end === undefined || this.#compare(id, end) < 0)
-  }
-
-  #compare(id: number, key: Uint8Array): number {
-    return this.#keys?.compare(id, key, 0, key.length) ?? Buffer.compare(this.key(id), key)
+    const keys = this.#keys
+    return (
+      keys.compare(id, start, 0, start.length) >= 0 && (end === undefined || keys.compare(id, end, 0, end.length) < 0)
+    )
   }
 }

@@ -1,17 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { knobs, MemoryAccount } from '../../base/index.ts'
-import { keyText } from './key-text.ts'
 import { LockSet } from './lock-set.ts'
 import { Pager } from './pager.ts'
 
 const key = (n: number) => Uint8Array.of(0, 0, 0, 9, n >> 8, n)
-const text = (n: number) => keyText(key(n), 0, 6)
 
 test('a bulk set releases a span without visiting it, and takes its keys again', (t) => {
   const locks = new LockSet(new Pager({ spill: undefined, pageMemory: new MemoryAccount() }))
-  const lock = (n: number) => locks.set(locks.intern(text(n)), 3, 1)
-  const held = () => [99, 100, 150, 199, 200].filter((n) => locks.find(text(n)) >= 0)
+  const lock = (n: number) => locks.set(locks.intern(key(n)), 3, 1)
+  const held = () => [99, 100, 150, 199, 200].filter((n) => locks.find(key(n)) >= 0)
   for (let n = 0; n <= knobs.maxHandedOverLocks; n++) lock(n)
   const { mock } = t.mock.method(locks, 'mode')
   locks.releaseSpan({ start: key(100), end: key(200) })

@@ -124,7 +124,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   /** Records a lock of a run (lock-runs.ts). Returns its id, or -1 if the transaction has held it before. */
   noteRunLock(key: Uint8Array, mode: number, at: Timestamp): number {
     const { rowLocks } = this
-    const id = rowLocks.large ? rowLocks.internKey(key, key.length) : rowLocks.intern(this.text(key))
+    const id = rowLocks.intern(key)
     if (rowLocks.mode(id) >= mode) return -1
     this.#keepHistory(at)
     this.noteLock(id, mode, at)
@@ -254,7 +254,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       this.current.chosenBy === 0 &&
       this.run.mode === 'normal'
     const isHeld = first && this.hasLocked(key)
-    const held = isHeld && mode > forKeyShare ? this.rowLocks.find(this.text(key)) : -1
+    const held = isHeld && mode > forKeyShare ? this.rowLocks.find(key) : -1
     const isUpgrade = held >= 0 && this.rowLocks.mode(held) === forKeyShare
     if (
       !first ||
@@ -420,8 +420,8 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     }
   }
 
-  protected releaseRow(text: string, mode: number, last: boolean): void {
-    this.locks.release(text, mode, last)
+  protected releaseRow(id: number, mode: number, last: boolean): void {
+    this.locks.release(this.rowLocks.text(id), mode, last)
   }
 
   protected override downgradeRows(ids: readonly number[], mode: number): void {

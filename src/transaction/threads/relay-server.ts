@@ -145,7 +145,7 @@ export class RelayServer {
         return this.#found(tx.getLatest(textKey(call[1]), call[2]))
       case 'getLocked': {
         const key = textKey(call[1])
-        return { ...this.#found(tx.get(key, call[2])), isLocked: tx.rowLocks.modeOf(call[1]) >= call[2] }
+        return { ...this.#found(tx.get(key, call[2])), isLocked: tx.rowLocks.modeOf(key) >= call[2] }
       }
       case 'newest': {
         const timestamp = tx.newest(textKey(call[1]), call[2])
@@ -190,9 +190,9 @@ export class RelayServer {
   }
 
   /** A new lock brings the row's newest version along. */
-  #lock(key: Uint8Array, [, text, mode, policy]: RelayedCall & { 0: 'lockRow' }): Result {
+  #lock(key: Uint8Array, [, , mode, policy]: RelayedCall & { 0: 'lockRow' }): Result {
     const { tx } = this
-    const wasLocked = tx.rowLocks.modeOf(text) >= mode
+    const wasLocked = tx.rowLocks.modeOf(key) >= mode
     const step = tx.lockRow(key, mode, policy)
     if (step !== ROW || tx.run.mode === 'dry') return { step }
     if (wasLocked) return { step, isLocked: true }

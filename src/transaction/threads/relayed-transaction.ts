@@ -17,7 +17,7 @@ import {
 } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
-import { keyText } from '../buffer/key-text.ts'
+import { keyText, textKey } from '../buffer/key-text.ts'
 import type { LockOwner } from '../lock-table.ts'
 import type { Intent, Savepoint } from '../owned-transaction.ts'
 import type { Version } from '../partitions/requests.ts'
@@ -235,7 +235,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     const assumed = this.access()?.lock(key, mode)
     if (assumed !== undefined) return assumed
     const text = this.text(key)
-    if (this.rowLocks.modeOf(text) >= mode) return ROW
+    if (this.rowLocks.modeOf(key) >= mode) return ROW
     const response = this.#relay.ask(`lock ${mode} ${policy} ${text}`, ['lockRow', text, mode, policy])
     return response === undefined ? WAIT : (response.step as Step)
   }
@@ -248,7 +248,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
 
   /** Records a lock that the mirror has taken. */
   noteLocked(text: string, mode: number, response: RelayResponse): void {
-    this.noteRowLock(text, mode, 0)
+    this.noteRowLock(textKey(text), mode, 0)
     this.#locked = response.timestamp === undefined ? undefined : { text, ...versionOf(response) }
   }
 
@@ -268,7 +268,8 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     this.#tableLocks.release(table, mode)
   }
 
-  protected releaseRow(text: string): void {
+  protected releaseRow(id: number): void {
+    const text = this.rowLocks.text(id)
     if (this.#locked?.text === text) this.#locked = undefined
     this.#link.unlockRow(text)
   }

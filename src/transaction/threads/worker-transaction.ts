@@ -17,6 +17,7 @@ import {
   WAIT,
 } from '../../base/index.ts'
 import type { Span } from '../../storage/index.ts'
+import { textKey } from '../buffer/key-text.ts'
 import { LocalTransaction } from '../local-transaction.ts'
 import type { LockOwner } from '../lock-table.ts'
 import { type Isolation, type RowLockPolicy, rowLockNotAvailable } from '../transaction.ts'
@@ -128,7 +129,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
 
   /** An assumed lock may guard other keys than its own. */
   #noteLatestRead(key: Uint8Array): void {
-    if (this.#assumptions.length > 0 && this.rowLocks.modeOf(this.text(key)) < 0) this.#assume(this.text(key), -1)
+    if (this.#assumptions.length > 0 && this.rowLocks.modeOf(key) < 0) this.#assume(this.text(key), -1)
   }
 
   override getLatest(key: Uint8Array): Step {
@@ -167,16 +168,16 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
         throw policy === 'nowait' ? rowLockNotAvailable() : leaveWorkerNow
       }
     }
-    if (this.rowLocks.modeOf(text) >= mode) return ROW
+    if (this.rowLocks.modeOf(key) >= mode) return ROW
     if ((policy === 'wait' || policy === 'new') && this.#link!.mayAssumeLocks) {
-      this.noteRowLock(text, mode, this.#assume(text, mode))
+      this.noteRowLock(key, mode, this.#assume(text, mode))
       return ROW
     }
     if (++this.#lockRequests > maxStatementLocks) throw leaveWorker
     this.isMirrored = true
     const answered = this.#link!.lockRow(text, mode).then((isGranted) => {
       // The view must have the previous holder's commit.
-      if (isGranted && !this.ended) this.noteRowLock(text, mode, this.store.visible)
+      if (isGranted && !this.ended) this.noteRowLock(textKey(text), mode, this.store.visible)
       asked.isGranted = isGranted
     })
     const asked: LockRequest = { text, mode, answered }
@@ -197,8 +198,8 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     this.#tableLocks!.release(table, mode)
   }
 
-  protected releaseRow(text: string): void {
-    if (this.isMirrored) this.#link!.unlockRow(text)
+  protected releaseRow(id: number): void {
+    if (this.isMirrored) this.#link!.unlockRow(this.rowLocks.text(id))
   }
 
   /** The mirror has released them. */

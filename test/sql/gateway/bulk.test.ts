@@ -7,7 +7,8 @@ import { type TestContext, test } from 'node:test'
 import { type Client, open } from '../../../src/client/index.ts'
 import { SpillFile } from '../../../src/storage/index.ts'
 import { simCluster } from '../../../src/testing/index.ts'
-import { ClusterStore, LockTable, StandaloneStore } from '../../../src/transaction/index.ts'
+import { LockSet } from '../../../src/transaction/buffer/lock-set.ts'
+import { ClusterStore, StandaloneStore } from '../../../src/transaction/index.ts'
 import { gateway, splitAround } from './placement.ts'
 
 const count = 12_000
@@ -101,11 +102,11 @@ test('a large transaction that has lost its locks overwrites nothing, and one th
 })
 
 test('planted: implicit locks that nobody consults are noticed', async (t) => {
-  const { keepImplicit } = LockTable.prototype
-  LockTable.prototype.keepImplicit = function (owner, { pager }) {
-    keepImplicit.call(this, owner, { pager, modeOf: () => -1 } as never)
+  const { modeOf } = LockSet.prototype
+  LockSet.prototype.modeOf = function (key) {
+    return this.large ? -1 : modeOf.call(this, key)
   }
-  t.after(() => Object.assign(LockTable.prototype, { keepImplicit }))
+  t.after(() => Object.assign(LockSet.prototype, { modeOf }))
   await using db = await open(':memory:')
   await db.query(table)
   await assert.rejects(exercise(db), /Missing expected rejection/)

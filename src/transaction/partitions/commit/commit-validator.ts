@@ -73,8 +73,8 @@ export class CommitValidator {
     for (const check of checks.keys) {
       const { key, at, mode, optimistic } = check
       const text = keyText(key, 0, key.length)
-      if (optimistic) this.#locks.lockLate(owner, check, text, upTo)
-      else if (this.#locks.hasKept(held, text, mode, at) || at === upTo) continue
+      if (optimistic) this.#locks.lockLate(owner, check, upTo)
+      else if (this.#locks.hasKept(held, key, mode, at) || at === upTo) continue
       const limit = optimistic ? maxTimestamp : upTo
       const blocking = this.#pending.blocking(text, limit, transaction)
       if (blocking !== undefined) {
@@ -101,8 +101,9 @@ export class CommitValidator {
         throw conflict('rows that it read were changed by another transaction')
     }
     for (const text of checks.tails.length > 0 ? own : []) {
-      const key = this.#locks.isWrittenByOther(owner, text) ? textKey(text) : undefined
-      if (key && checks.tails.some((tail) => tail.at < maxTimestamp && covers(tail, key))) throw contestedInsert(key)
+      const key = textKey(text)
+      if (!this.#locks.isWrittenByOther(owner, key)) continue
+      if (checks.tails.some((tail) => tail.at < maxTimestamp && covers(tail, key))) throw contestedInsert(key)
     }
     for (const tail of checks.tails) {
       const pending = this.#checkTail(tail, own, upTo)
@@ -110,7 +111,7 @@ export class CommitValidator {
     }
     return this.#holds.blocking(transaction, own, (text) => {
       const locks = this.#locks.heldBy(owner)
-      const id = locks?.find(text) ?? -1
+      const id = locks?.find(textKey(text)) ?? -1
       return id >= 0 && locks!.mode(id) === forNoKeyUpdate
     })
   }

@@ -206,7 +206,7 @@ export class LargeCommits {
     for (let i = 0; i < checks.keys.length; i++) {
       const { key, at, mode } = checks.keys[i]
       const text = keyText(key, 0, key.length)
-      if (this.#at.locks.hasKept(this.#at.locks.heldBy(owner), text, mode, at)) continue
+      if (this.#at.locks.hasKept(this.#at.locks.heldBy(owner), key, mode, at)) continue
       const met = this.#at.pending.blocking(text, maxTimestamp, transaction)
       if (met !== undefined) return met
       while (engine.get(key, maxTimestamp, found) === WAIT) await found.ready()
@@ -264,7 +264,7 @@ export class LargeCommits {
       const text = keyText(keys[i], 0, keys[i].length)
       if (text < start || text >= end) continue
       while (engine.get(keys[i], maxTimestamp, found) === WAIT) await found.ready()
-      if (found.timestamp > tail.at || this.#at.locks.isWrittenByOther(owner, text)) throw contestedInsert(keys[i])
+      if (found.timestamp > tail.at || this.#at.locks.isWrittenByOther(owner, keys[i])) throw contestedInsert(keys[i])
       if (i % knobs.largeCommitSliceKeys === knobs.largeCommitSliceKeys - 1)
         await host.io.scheduler.pace('validating a large commit', 'urgent')
     }

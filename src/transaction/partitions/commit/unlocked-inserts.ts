@@ -23,9 +23,9 @@ export class UnlockedInserts {
   checks(): SpanCheck[] {
     const { tails, rowLocks } = this.#transaction
     const locked = [...this.locked]
-      .filter((text) => rowLocks.find(text) >= 0)
       .sort()
       .map(textKey)
+      .filter((key) => rowLocks.find(key) >= 0)
     const spans: SpanCheck[] = Array.from(this.claims, ([text, at]) => ({
       start: textKey(text),
       end: successor(textKey(text)),

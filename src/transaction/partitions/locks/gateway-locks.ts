@@ -111,9 +111,9 @@ export class GatewayLocks {
     if (this.runs?.holds(key, mode)) return ROW
     const transaction = this.#transaction
     const { rowLocks, run } = transaction
-    const text = transaction.text(key)
-    const held = rowLocks.find(text)
+    const held = rowLocks.find(key)
     if (held >= 0 && rowLocks.mode(held) >= mode) return ROW
+    const text = transaction.text(key)
     this.#released?.delete(text)
     const spare = this.#spare.get(text)
     let answer = spare !== undefined && spare.mode >= mode ? spare.answer : undefined
@@ -136,8 +136,7 @@ export class GatewayLocks {
     transaction.noteLockedVersion(text, key, answer)
     // An upgrade counts from now only if the weaker lock was never lost.
     const before = held < 0 ? answer.at : rowLocks.timestamp(held)
-    transaction.noteRowLock(text, mode, answer.since > before ? before : answer.at)
-    this.leases.note(rowLocks.find(text), answer.lease)
+    this.leases.note(transaction.noteRowLock(key, mode, answer.since > before ? before : answer.at), answer.lease)
     return ROW
   }
 
@@ -195,7 +194,10 @@ export class GatewayLocks {
     const text = transaction.text(key)
     const spare = this.#spare.get(text)
     const usable = spare !== undefined && (spare.mode > forKeyShare || since !== undefined || run.mode === 'dry')
-    const known = (usable ? spare.answer : undefined) ?? this.#heldVersion(text, spare)
+    const known =
+      (usable ? spare.answer : undefined) ??
+      this.#heldVersion(text) ??
+      (spare && transaction.rowLocks.find(key) >= 0 ? spare.answer : undefined)
     if (known !== undefined && known.at >= (since ?? 0)) return known
     if (known !== undefined) this.#forgetVersion(text)
     const request = { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 }
@@ -211,9 +213,8 @@ export class GatewayLocks {
     return absent
   }
 
-  #heldVersion(text: string, spare: Spare | undefined): LockAnswer | undefined {
-    if (text === this.#lastText) return this.last
-    return this.#versions.get(text) ?? (spare && this.#transaction.rowLocks.find(text) >= 0 ? spare.answer : undefined)
+  #heldVersion(text: string): LockAnswer | undefined {
+    return text === this.#lastText ? this.last : this.#versions.get(text)
   }
 
   #forgetVersion(text: string): void {
@@ -225,7 +226,7 @@ export class GatewayLocks {
   /** Turns a held lock into a spare one. */
   release(text: string, mode: number, last: boolean): void {
     this.runs?.forget()
-    const answer = this.#heldVersion(text, undefined)
+    const answer = this.#heldVersion(text)
     this.#forgetVersion(text)
     this.#spare.set(text, { mode, answer })
     if ((last && this.#batches === 0) || this.#spare.size > knobs.spareLocks) this.releaseSpare()
@@ -242,7 +243,7 @@ export class GatewayLocks {
 
   releaseSpare(): void {
     const { rowLocks, ended } = this.#transaction
-    const keys = [...this.#spare.keys()].filter((text) => rowLocks.find(text) < 0).map(textKey)
+    const keys = Array.from(this.#spare.keys(), textKey).filter((key) => rowLocks.find(key) < 0)
     this.epoch++
     this.#guarded = undefined
     this.#spare.clear()
@@ -278,7 +279,7 @@ export class GatewayLocks {
       const key = textKey(text)
       const leader = node ?? store.routing.leaderOf(key)
       const hasStayed = this.nodes.size === 1 && this.nodes.has(leader)
-      if (hasStayed || leader === 0 || rowLocks.find(text) >= 0 || this.#spare.has(text)) continue
+      if (hasStayed || leader === 0 || rowLocks.find(key) >= 0 || this.#spare.has(text)) continue
       nodes.add(leader)
       keys.push(key)
     }

@@ -81,10 +81,7 @@ export class GatewayRuns {
     const transaction = this.#transaction
     const { rowLocks } = transaction
     const end = keys.findIndex(
-      (key) =>
-        !transaction.isLockedByRequest(key) ||
-        (mode > forKeyShare &&
-          (rowLocks.large ? rowLocks.modeOfKey(key) : rowLocks.modeOf(transaction.text(key))) === forKeyShare),
+      (key) => !transaction.isLockedByRequest(key) || (mode > forKeyShare && rowLocks.modeOf(key) === forKeyShare),
     )
     return end < 0 ? keys.length : end
   }
@@ -100,7 +97,7 @@ export class GatewayRuns {
     if (transaction.ended) store.routing.release(new Set([response.node]), { owner, keys: undefined })
     else if (locks.epoch !== epoch) {
       // The statement has failed meanwhile.
-      const unused = keys.slice(0, response.count).filter((key) => rowLocks.find(transaction.text(key)) < 0)
+      const unused = keys.slice(0, response.count).filter((key) => rowLocks.find(key) < 0)
       if (unused.length > 0) locks.releaseEarly(unused)
     }
     return response

@@ -94,13 +94,13 @@ export class LockHandover {
       // The commit validates the row under a stronger lock, so only FOR KEY SHARE needs its age.
       const since = mode === forKeyShare ? at : maxTimestamp
       const held = this.#locks.heldBy(owner)
-      const lock = held?.find(text) ?? -1
+      const lock = held?.find(key) ?? -1
       if (lock >= 0 && held!.mode(lock) >= mode) return held!.timestamp(lock) <= since
-      if (lease.term === noLease.term) return this.#locks.restore(owner, text, mode, maxTimestamp)
+      if (lease.term === noLease.term) return this.#locks.restore(owner, key, mode, maxTimestamp)
       if (!tenure || this.#locks.wasContested(text, mode, tenure.since, held)) return false
       if (this.#pending.mayBeFenced(replica, { transaction: owner.session, started: at })) return false
       probe('rowLockRetaken')
-      return this.#locks.restore(owner, text, mode, since)
+      return this.#locks.restore(owner, key, mode, since)
     }
     // A bulk set comes back in many requests, one partition after another.
     if (keys.length > knobs.explicitRowLocks)

@@ -1,5 +1,6 @@
 /** The row locks that a node has granted since it acquired a lease. A lock of the previous lease that conflicts with one has ended. */
 import type { Timestamp } from '../../../base/index.ts'
+import { textKey } from '../../buffer/key-text.ts'
 import type { LockSet } from '../../buffer/lock-set.ts'
 import { forKeyShare, forUpdate, rowConflicts } from '../../lock-table.ts'
 
@@ -29,7 +30,7 @@ export class RecentGrants {
     for (let other = forKeyShare; other <= forUpdate; other++)
       if (rowConflicts[mode] & (1 << other) && (this.#byKey.get(other + text) ?? 0) >= since) return true
     for (const [locks, { modes, at }] of this.#bySet)
-      if (locks !== own && at >= since && rowConflicts[mode] & modes && locks.mayHaveHeld(text)) return true
+      if (locks !== own && at >= since && rowConflicts[mode] & modes && locks.mayHaveHeld(textKey(text))) return true
     return false
   }
 }

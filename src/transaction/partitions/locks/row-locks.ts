@@ -11,7 +11,8 @@ import type { Found, Span } from '../../../storage/index.ts'
 import { keyText, textKey } from '../../buffer/key-text.ts'
 import { LockSet } from '../../buffer/lock-set.ts'
 import { Pager, type PageSpace } from '../../buffer/pager.ts'
-import { endWait, forKeyShare, forShare, LockOwner, type LockTable } from '../../lock-table.ts'
+import { endWait, forKeyShare, forShare, LockOwner } from '../../lock-table.ts'
+import type { RowLockTable } from '../../row-lock-table.ts'
 import { conflict, rowLockNotAvailable } from '../../transaction.ts'
 import { lostLock } from '../commit/commit-conflicts.ts'
 import type { PendingWrites } from '../commit/pending-writes.ts'
@@ -39,7 +40,7 @@ export class RowLocks {
   readonly #host: LeaseHost
   readonly #leases: Leases
   readonly #pending: PendingWrites
-  readonly #rows: LockTable
+  readonly #rows: RowLockTable
   readonly #space: PageSpace
   readonly #found: Found
   readonly #owners = new Map<string, LockOwner>()
@@ -54,7 +55,7 @@ export class RowLocks {
   readonly #imported = new WeakSet<LockOwner>()
   readonly #leaseIds = new WeakMap<PartitionReplica, LeaseId>()
 
-  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: LockTable, space: PageSpace) {
+  constructor(host: LeaseHost, leases: Leases, pending: PendingWrites, rows: RowLockTable, space: PageSpace) {
     this.#space = space
     this.#host = host
     this.#leases = leases
@@ -88,25 +89,28 @@ export class RowLocks {
     if (owner.waiting !== undefined || request.ifExists) return undefined
     const replica = this.#leases.serves(key, 0)
     if (replica === undefined || replica.frozen || this.recalls.has(replica)) return undefined
-    const text = keyText(key, 0, key.length)
-    if (this.#pending.blocking(text, maxTimestamp, request.transaction) !== undefined) return undefined
-    if (!this.#rows.tryAcquire(owner, text, mode)) return undefined
-    return this.#lockAnswer(replica, key, this.#found, this.#hold(owner, text, mode, this.#host.clock.next()))
+    const pending = this.#pending
+    if (pending.busy && pending.blocking(keyText(key, 0, key.length), maxTimestamp, request.transaction) !== undefined)
+      return undefined
+    if (!this.#tryAcquire(owner, key, mode)) return undefined
+    return this.#lockAnswer(replica, key, this.#found, this.#hold(owner, key, mode, this.#host.clock.next()))
   }
 
   /** Grants a lock unless another conflicts. The caller has checked the lease and the pending writes. */
-  tryLock(owner: LockOwner, key: Uint8Array, mode: number, now: Timestamp): boolean {
-    const locks = this.#held.get(owner)
-    if (locks?.large && (this.grants === undefined || locks.isBulk) && this.#rows.isUncontested(owner, key)) {
-      this.grants?.noteBulk(locks, mode, this.#host.clock.last)
-      const id = locks.internKey(key, key.length)
-      locks.set(id, Math.max(mode, locks.mode(id)), locks.mode(id) < 0 ? now : locks.timestamp(id))
-      return true
-    }
-    const text = keyText(key, 0, key.length)
-    if (!this.#rows.tryAcquire(owner, text, mode)) return false
-    this.#hold(owner, text, mode, now)
+  tryLock(owner: LockOwner, key: Uint8Array, mode: number, since: Timestamp): boolean {
+    if (!this.#tryAcquire(owner, key, mode)) return false
+    this.#hold(owner, key, mode, since)
     return true
+  }
+
+  #tryAcquire(owner: LockOwner, key: Uint8Array, mode: number): boolean {
+    return this.#rows.tryLock(owner, this.#setOf(owner), key, mode)
+  }
+
+  #setOf(owner: LockOwner): LockSet {
+    let locks = this.#held.get(owner)
+    if (locks === undefined) this.#held.set(owner, (locks = new LockSet(new Pager(this.#space))))
+    return locks
   }
 
   /**
@@ -162,22 +166,22 @@ export class RowLocks {
       const former = owner.waiting
       if (former !== undefined && former.lock.key !== text) endWait(owner, superseded)
       if (policy === 'wait') {
-        if (this.#imported.has(owner) && this.#rows.blocks(owner, text, mode)) {
+        if (this.#imported.has(owner) && this.#rows.blocks(owner, key, mode)) {
           this.#imported.delete(owner)
           throw new Misrouted(undefined)
         }
-        if (!this.#rows.acquire(owner, text, mode)) {
+        if (!this.#rows.lock(owner, this.#setOf(owner), key, mode)) {
           const wait = owner.waiting!
           await wait.promise
           if (wait.error !== undefined && owner.waiting !== wait) throw wait.error
           hasWaited = true
           continue
         }
-      } else if (!this.#rows.tryAcquire(owner, text, mode)) {
+      } else if (!this.#tryAcquire(owner, key, mode)) {
         if (policy === 'nowait') throw rowLockNotAvailable()
         return notGranted(this.#host.nodeId)
       }
-      const since = this.#hold(owner, text, mode, this.#host.clock.next())
+      const since = this.#hold(owner, key, mode, this.#host.clock.next())
       const found = this.#host.engine.found()
       const answer = this.#lockAnswer(replica, key, found, since, hasWaited)
       if (answer !== undefined) return answer
@@ -218,26 +222,24 @@ export class RowLocks {
   }
 
   /** Takes the lock that an optimistic run went without. Throws serialization_failure instead of waiting. */
-  lockLate(id: OwnerId, { key, at, mode }: KeyCheck, text: string, upTo: Timestamp): void {
+  lockLate(id: OwnerId, { key, at, mode }: KeyCheck, upTo: Timestamp): void {
     if (at > upTo) throw conflict('it read a version above its commit timestamp')
     if (mode === undefined) return
     const owner = this.of(id)
     const replica = this.#leases.serving(key, 0)
-    if (replica.frozen || this.recalls.has(replica) || !this.#rows.tryAcquire(owner, text, mode))
+    if (replica.frozen || this.recalls.has(replica) || !this.#tryAcquire(owner, key, mode))
       throw conflict('a row that it needs is locked')
-    this.#hold(owner, text, mode, this.#host.clock.next())
+    this.#hold(owner, key, mode, this.#host.clock.next())
   }
 
   /** Records a granted lock. Returns since when the owner has held a lock on the row. */
-  #hold(owner: LockOwner, text: string, mode: number, now: Timestamp): Timestamp {
-    let locks = this.#held.get(owner)
-    if (locks === undefined) this.#held.set(owner, (locks = new LockSet(new Pager(this.#space))))
+  #hold(owner: LockOwner, key: Uint8Array, mode: number, now: Timestamp): Timestamp {
+    const locks = this.#setOf(owner)
     if (locks.isBulk) this.grants?.noteBulk(locks, mode, this.#host.clock.last)
-    else this.grants?.note(text, mode, this.#host.clock.last)
-    const id = locks.intern(text)
+    else this.grants?.note(keyText(key, 0, key.length), mode, this.#host.clock.last)
+    const id = locks.intern(key)
     const since = locks.mode(id) < 0 ? now : locks.timestamp(id)
     locks.set(id, Math.max(mode, locks.mode(id)), since)
-    if (locks.large) this.#rows.keepImplicit(owner, locks)
     return since
   }
 
@@ -247,11 +249,8 @@ export class RowLocks {
   }
 
   /** Grants a lock that the owner has held under an earlier lease. Returns false if another owner's lock conflicts. */
-  restore(id: OwnerId, text: string, mode: number, since: Timestamp): boolean {
-    const owner = this.of(id)
-    if (!this.#rows.tryAcquire(owner, text, mode)) return false
-    this.#hold(owner, text, mode, since)
-    return true
+  restore(id: OwnerId, key: Uint8Array, mode: number, since: Timestamp): boolean {
+    return this.tryLock(this.of(id), key, mode, since)
   }
 
   heldBy(id: OwnerId): LockSet | undefined {
@@ -263,9 +262,9 @@ export class RowLocks {
    * Whether a lock FOR KEY SHARE has been held without a break since `at`, so that other changes to the row do not matter.
    * Throws serialization_failure if the lock is lost.
    */
-  hasKept(held: LockSet | undefined, text: string, mode: number | undefined, at: Timestamp): boolean {
+  hasKept(held: LockSet | undefined, key: Uint8Array, mode: number | undefined, at: Timestamp): boolean {
     if (mode === undefined) return false
-    const id = held?.find(text) ?? -1
+    const id = held?.find(key) ?? -1
     // A delayed downgrade may have weakened a lock that the transaction took again.
     const since = id < 0 || held!.mode(id) < mode ? undefined : held!.timestamp(id)
     if (since === undefined) probe('rowLockLost')
@@ -274,15 +273,15 @@ export class RowLocks {
   }
 
   /** Whether another transaction has locked the row to write it. */
-  isWrittenByOther(id: OwnerId, text: string): boolean {
-    return this.#rows.blocks(this.#owners.get(ownerName(id)), text, forShare)
+  isWrittenByOther(id: OwnerId, key: Uint8Array): boolean {
+    return this.#rows.blocks(this.#owners.get(ownerName(id)), key, forShare)
   }
 
   /** Releases all locks of a transaction without writes, and returns true, if this node has held these without a break. */
   unlock({ owner, keys }: UnlockRequest): boolean {
     const held = this.heldBy(owner)
     const areKept = keys.every(({ key, at }) => {
-      const id = held?.find(keyText(key, 0, key.length)) ?? -1
+      const id = held?.find(key) ?? -1
       return id >= 0 && held!.timestamp(id) <= at && this.#leases.serves(key, 0) !== undefined
     })
     if (areKept) this.releaseCommitted(owner)
@@ -301,7 +300,7 @@ export class RowLocks {
     }
     const locks = this.#held.get(owner)
     for (const key of keys) {
-      const lock = locks?.find(keyText(key, 0, key.length)) ?? -1
+      const lock = locks?.find(key) ?? -1
       if (lock < 0) continue
       if (keptMode === undefined) this.#releaseOne(owner, locks!, lock)
       else if (locks!.mode(lock) > keptMode) {
@@ -319,7 +318,7 @@ export class RowLocks {
 
   #releaseOne(owner: LockOwner, locks: LockSet, id: number): void {
     locks.release(id)
-    this.#rows.release(owner, locks.text(id))
+    this.#rows.unlock(owner, locks, id)
   }
 
   releaseAll(owner: LockOwner): void {
@@ -428,7 +427,7 @@ export class RowLocks {
     for (const [name, text, modes, since = maxTimestamp] of offered) {
       const [node, session] = name.split(':').map(Number)
       const mode = 31 - Math.clz32(modes)
-      if (accepts(text, mode) && this.restore({ node, session }, text, mode, since))
+      if (accepts(text, mode) && this.restore({ node, session }, textKey(text), mode, since))
         this.#noteImported(this.of({ node, session }))
     }
   }

@@ -196,8 +196,8 @@ export interface Engine extends Resealable {
    */
   changed(span: Span, after: Timestamp, upTo: Timestamp, found: Found): Step
 
-  /** No version of the storage that was added since the engine opened is newer than this. Absent in engines without SSTables. */
-  lastWrite?(storage: number): Timestamp
+  /** No version of the storage, or of that key in it, that was added since the engine opened is newer than this. Absent in engines without SSTables. */
+  lastWrite?(storage: number, key?: Uint8Array): Timestamp
 
   /** True while writes should wait because flushing or compaction is behind. */
   readonly stalled: boolean

@@ -61,8 +61,9 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     return this.visible
   }
 
-  isLatest(snapshot: Timestamp, storage: number): boolean {
-    return snapshot === this.visible || (this.engine.lastWrite?.(storage) ?? maxTimestamp) <= snapshot
+  /** @param key only this key of the storage counts */
+  isLatest(snapshot: Timestamp, storage: number, key?: Uint8Array): boolean {
+    return snapshot === this.visible || (this.engine.lastWrite?.(storage, key) ?? maxTimestamp) <= snapshot
   }
 
   override oldestSnapshot(): Timestamp {

@@ -22,10 +22,11 @@ export function checkLocks(transaction: StandaloneTransaction, from: number, to:
     const mode = rowLocks.mode(id)
     // FOR KEY SHARE allows changes to the rest of the row.
     if (mode <= forKeyShare || rowLocks.timestamp(id) === visible) continue
-    const isUnchanged = store.isLatest(rowLocks.timestamp(id), rowLocks.storage(id))
+    const [at, storage] = [rowLocks.timestamp(id), rowLocks.storage(id)]
+    const isUnchanged = store.isLatest(at, storage) || store.isLatest(at, storage, rowLocks.key(id))
     const newest = isUnchanged ? 0 : transaction.newest(rowLocks.key(id))
     if (newest < 0) return id
-    if (newest > rowLocks.timestamp(id)) throw conflict('a row that it locked was changed')
+    if (newest > at) throw conflict('a row that it locked was changed')
     rowLocks.set(id, mode, visible)
   }
   return to

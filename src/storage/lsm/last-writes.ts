@@ -1,14 +1,37 @@
-/** An upper bound of each storage id's newest version, which shows without a seek that a table is unchanged. */
+/** Upper bounds of the newest version of each storage id and each key, which show without a seek that they are unchanged. */
 import { knobs, type Timestamp } from '../../base/index.ts'
+import { hashKey } from './hash.ts'
+import { SearchKey } from './order.ts'
+
+/** Limit: the bounds of keys, which share them by their hash. */
+const keySlots = 1 << 14
 
 export class LastWrites {
   /** Storage ids with equal low bits share a bound. */
   readonly #bounds = new Float64Array(knobs.lastWriteSlots)
   readonly #mask = this.#bounds.length - 1
   #ofAll: Timestamp = 0
+  /** Undefined until the first question about a key, so that a node without such questions hashes nothing. */
+  #keyBounds: Float64Array | undefined
+  readonly #key = new SearchKey()
 
-  of(storage: number): Timestamp {
-    return Math.max(this.#bounds[storage & this.#mask], this.#ofAll)
+  /** @param key one of the storage's */
+  of(storage: number, key?: Uint8Array): Timestamp {
+    const bound = this.#bounds[storage & this.#mask]
+    return Math.max(key === undefined ? bound : Math.min(bound, this.#ofKey(key)), this.#ofAll)
+  }
+
+  #ofKey(key: Uint8Array): Timestamp {
+    this.#keyBounds ??= new Float64Array(keySlots).fill(Math.max(...this.#bounds))
+    this.#key.set(key)
+    return this.#keyBounds[hashKey(this.#key.view, 0, key.length) & (keySlots - 1)]
+  }
+
+  noteKey(view: DataView, start: number, length: number, timestamp: Timestamp): void {
+    const bounds = this.#keyBounds
+    if (bounds === undefined) return
+    const slot = hashKey(view, start, length) & (keySlots - 1)
+    if (timestamp > bounds[slot]) bounds[slot] = timestamp
   }
 
   note(storage: number, timestamp: Timestamp): void {

@@ -365,8 +365,8 @@ export class LsmEngine implements Engine {
     return this.#reader.changed(this.#memtables, this.#set.version, span, after, upTo, found as LsmFound)
   }
 
-  lastWrite(storage: number): Timestamp {
-    return this.#lastWrites.of(storage)
+  lastWrite(storage: number, key?: Uint8Array): Timestamp {
+    return this.#lastWrites.of(storage, key)
   }
 
   cursor(span: Span, at: Timestamp, options?: CursorOptions): EngineCursor {

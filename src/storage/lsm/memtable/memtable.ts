@@ -80,7 +80,7 @@ export class Memtable extends MemtableTree {
 
   /**
    * Inserts the next `count` entries of a write set, which end at `end` of its bytes. The caller has checked that they fit.
-   * @param lastWrites is raised for their storage ids
+   * @param lastWrites is raised for their keys and storage ids
    */
   apply(reader: WriteSetReader, end: number, count: number, lastWrites?: LastWrites): void {
     const { bytes, timestamp } = reader
@@ -110,6 +110,7 @@ export class Memtable extends MemtableTree {
         this.storages[storage & storageMask] = 1
         lastWrites?.note(storage, timestamp)
       }
+      lastWrites?.noteKey(this.view, shift + reader.keyStart, keyLength, timestamp)
       this.#insert(header)
       header += headerBytes
     }

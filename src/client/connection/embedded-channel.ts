@@ -80,6 +80,10 @@ class RowCollector implements RowSink {
     return this.#copiedBytes < copyBytes
   }
 
+  result(portal: Portal): StatementResult {
+    return { rows: this.rows, fields: this.fields, tag: portal.tag, returnsRows: portal.fields !== undefined }
+  }
+
   takeCopied(): Uint8Array[] {
     this.#copiedBytes = 0
     return this.copied.splice(0)
@@ -193,7 +197,7 @@ export class EmbeddedChannel implements Channel {
    * Whatever fails aborts what the session was doing, as the protocol does. A body that is a single statement is run again
    * when the session can repeat it.
    */
-  async #guarded<T>(body: () => Promise<T>, single = false): Promise<T> {
+  async #guarded<T>(body: () => T | Promise<T>, single = false): Promise<T> {
     if (this.broken) throw this.#io.guest?.failure ?? new DbError('connection_does_not_exist', 'the session is closed')
     const repeats = single && this.status === 'I'
     for (let waits = false; ;) {
@@ -201,7 +205,8 @@ export class EmbeddedChannel implements Channel {
         if (waits || this.#session.admit() === WAIT) await this.#settle(WAIT, () => this.#session.ready())
         this.#session.task.resume()
         this.#session.syncFollows = repeats
-        const result = await body()
+        const running = body()
+        const result = running instanceof Promise ? await running : running
         const step = this.#syncStep()
         if (step !== END) await this.#sync(step)
         // A transaction's statements skip admission, and awaiting them runs only microtasks.
@@ -284,21 +289,22 @@ export class EmbeddedChannel implements Channel {
   }
 
   query(text: string, values: readonly unknown[], arrays: boolean | 'text'): Promise<StatementResult> {
-    const run = (): Promise<StatementResult> => this.#collect(this.#bind(text, values), arrays)
+    const run = (): StatementResult | Promise<StatementResult> => this.#collect(this.#bind(text, values), arrays)
     return this.#guarded(() => (this.#waitsToBind(text) ? this.#parsed(text).then(run) : run()), true)
   }
 
-  /** Runs and closes a portal. */
-  async #collect(portal: Portal, arrays: boolean | 'text'): Promise<StatementResult> {
+  /** Runs and closes a portal. Returns a promise only if it has to wait or yield. */
+  #collect(portal: Portal, arrays: boolean | 'text'): StatementResult | Promise<StatementResult> {
+    let rest: Promise<Step> | undefined
     try {
       if (portal.copy?.direction === 'in') portal.copyFail('use copyIn for COPY FROM STDIN')
       const collector = this.#collector(portal, arrays)
       const step = this.#step(portal, collector, 0)
-      if (step !== END) await this.#run(portal, collector, 0, step)
-      const { rows, fields } = collector
-      return { rows, fields, tag: portal.tag, returnsRows: portal.fields !== undefined }
+      if (step === END) return collector.result(portal)
+      rest = this.#run(portal, collector, 0, step)
+      return rest.then(() => collector.result(portal)).finally(() => portal.close())
     } finally {
-      portal.close()
+      if (rest === undefined) portal.close()
     }
   }
 

@@ -42,9 +42,13 @@ export class LogicalSession {
     const plain = isPlain(text)
     const ordered = !plain && ordersLaterCalls.test(text)
     if (ordered || this.#block !== undefined || this.#turns.taken) {
-      await this.#turns.take()
+      const turn = this.#turns.take()
+      if (turn !== undefined) await turn
       if (this.#block?.broken && abandonsBlock.test(text)) this.dropBlock()
-      if (this.#block !== undefined) return this.#leaseInBlock(this.#block, text, values)
+      if (this.#block !== undefined) {
+        if (!plain) this.observe(this.#block, text, values)
+        return this.#leaseInBlock(this.#block, text)
+      }
       if (!ordered) this.#turns.pass()
     }
     let channel: Channel
@@ -62,19 +66,17 @@ export class LogicalSession {
   /** The block's session again, for a cursor that was opened on it. */
   async lendAgain(channel: Channel): Promise<Lease> {
     await this.#turns.take()
-    if (this.#block === channel) return this.#leaseInBlock(channel, '', [])
+    if (this.#block === channel) return this.#leaseInBlock(channel, '')
     this.#turns.pass()
     throw new DbError('no_active_sql_transaction', "the cursor's transaction has ended")
   }
 
-  #leaseInBlock(channel: Channel, text: string, values: readonly unknown[]): Lease {
-    this.observe(channel, text, values)
-    const release = async () => {
-      if (this.#block === channel && (channel.broken ? endsBlock.test(text) : channel.status === 'I')) {
-        this.#block = undefined
-        await this.checkIn(channel)
-      }
-      this.#turns.pass()
+  #leaseInBlock(channel: Channel, text: string): Lease {
+    const release = (): Promise<void> | void => {
+      const hasEnded = this.#block === channel && (channel.broken ? endsBlock.test(text) : channel.status === 'I')
+      if (!hasEnded) return this.#turns.pass()
+      this.#block = undefined
+      return this.checkIn(channel).then(() => this.#turns.pass())
     }
     return { channel, release }
   }
@@ -113,7 +115,7 @@ export class LogicalSession {
     return channel
   }
 
-  /** Call with each statement that runs on a checked-out session. */
+  /** Call with each statement that runs on a checked-out session, unless it `isPlain`. */
   observe(channel: Channel, text: string, values: readonly unknown[]): void {
     this.settings.observe(channel, text, values)
     if (createsSessionObject.test(text)) this.#pool.prefer(channel)

@@ -116,7 +116,8 @@ export abstract class Statements extends ModelHandles implements Queryable {
       const isRepeatable = this.reportsUnknownOutcome && lease?.channel.wasRefused && text !== ''
       if (!isRepeatable || attempt === maxAttempts) throw withCallerStack(error)
     } finally {
-      await lease?.release()
+      const releasing = lease?.release()
+      if (releasing !== undefined) await releasing
     }
     return await this.#with(text, values, { signal, consistency }, body, attempt + 1)
   }

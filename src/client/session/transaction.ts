@@ -10,6 +10,7 @@ import type { Channel, StatementResult } from '../connection/channel.ts'
 import { useConsistency } from './consistency.ts'
 import type { LogicalSession } from './logical-session.ts'
 import type { SelfDeadlocks } from './self-deadlock.ts'
+import { isPlain } from './statement-traits.ts'
 import { type Lease, Statements } from './statements.ts'
 import { Turns } from './turns.ts'
 
@@ -57,12 +58,13 @@ export class ChannelTransaction extends Statements implements Transaction {
   }
 
   protected override async lend(text: string, values: readonly unknown[]): Promise<Lease> {
-    await this.#turns.take()
+    const turn = this.#turns.take()
+    if (turn !== undefined) await turn
     if (!this.#open) {
       this.#turns.pass()
       throw new DbError('no_active_sql_transaction', 'the transaction has already ended')
     }
-    this.#session.observe(this.#channel, text, values)
+    if (!isPlain(text)) this.#session.observe(this.#channel, text, values)
     return { channel: this.#channel, release: () => this.#turns.pass() }
   }
 

@@ -11,10 +11,11 @@ export class Turns {
     return this.#free === 0
   }
 
-  /** Resolves when it is the caller's turn. The caller must then call `pass`. */
-  async take(): Promise<void> {
-    if (this.#free === 0) await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    else this.#free--
+  /** Returns the wait for the caller's turn, if there is one. The caller must then call `pass`. */
+  take(): Promise<void> | undefined {
+    if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(resolve))
+    this.#free--
+    return undefined
   }
 
   pass(): void {

@@ -239,9 +239,22 @@ export class DbError extends Error {
   /** MongoDB's number for the error of a collection: 11000 for a duplicate key. */
   declare mongoCode?: number
   readonly #sqlstate: string | undefined
+  /**
+   * False while a routine runs. A stack trace costs more than a short statement, and a condition's `where` already says
+   * how it came about. Internal errors always have one.
+   */
+  static tracesConditions = true
 
   constructor(code: ErrorCode, message: string, fields?: ErrorFields) {
-    super(message, fields?.cause === undefined ? undefined : { cause: fields.cause })
+    const { stackTraceLimit } = Error
+    const omitsTrace = !DbError.tracesConditions && !table[code][0].startsWith('XX')
+    // Unlike an assignment, this does not throw under --frozen-intrinsics.
+    if (omitsTrace) Reflect.set(Error, 'stackTraceLimit', 0)
+    try {
+      super(message, fields?.cause === undefined ? undefined : { cause: fields.cause })
+    } finally {
+      if (omitsTrace) Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+    }
     this.code = code
     this.detail = fields?.detail
     this.hint = fields?.hint

@@ -5,6 +5,7 @@
  *   PL/pgSQL function add(integer) line 4 at SQL statement     then the same of who called it
  */
 
+import { DbError } from '../../base/index.ts'
 import type { NamedTransition } from '../execute/constraints/transition-tables.ts'
 import type { RunningPlan } from '../execute/execution.ts'
 import type { Placed, Statement, Variable } from '../parse/plpgsql/parser.ts'
@@ -55,6 +56,15 @@ function nameOf(s: Statement): string {
   }
 }
 
+/** Turns an error's position in a routine's SQL into an internal one, since it is none in the client's statement. */
+export function within(error: unknown, text: string, expression: string | undefined): unknown {
+  if (!(error instanceof DbError) || error.position === undefined) return error
+  error.internalQuery = expression ?? text
+  error.internalPosition = error.position - text.length + error.internalQuery.length
+  error.position = undefined
+  return error
+}
+
 /** A routine that runs. */
 export class Level {
   outer: Level | undefined
@@ -66,6 +76,8 @@ export class Level {
   doing: string | undefined
   /** The SQL that it runs, as a line of its own. */
   sql: (() => string | undefined) | undefined
+  /** The statement or expression that it runs as SQL, or that has just failed. */
+  source: { readonly text: string; readonly expression: string | undefined } | undefined
   /** Those of the command that it runs, when that is no query itself. */
   variables: Variables | undefined
   /** Whether COMMIT and ROLLBACK are refused: it is part of a statement, or of the client's transaction block. */
@@ -107,11 +119,19 @@ export class Level {
     return at === undefined ? name : `${name} line ${at.line} at ${nameOf(at.statement)}`
   }
 
+  /** Call with a caught error, before `lines`. An internal position takes the place of the line that quotes the SQL. */
+  locate(error: unknown): unknown {
+    const { source } = this
+    if (source === undefined || !(error instanceof DbError) || error.position === undefined) return error
+    this.sql = undefined
+    return within(error, source.text, source.expression)
+  }
+
   /** A handler goes on, where its block stands. */
   resume(at: Placed | undefined): void {
     this.at = at
     this.variable = undefined
     this.doing = undefined
-    this.sql = undefined
+    this.sql = this.source = undefined
   }
 }

@@ -11,6 +11,7 @@ import { outputsOf } from '../bind/call-statement.ts'
 import { collationNamed } from '../catalog/collations.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { Account } from '../execute/execution.ts'
+import { settled } from '../execute/settled.ts'
 import type { Target } from '../parse/plpgsql/clauses.ts'
 import type { BoundCursor } from '../parse/plpgsql/cursor-clauses.ts'
 import type { Block, Placed, Source, Statement } from '../parse/plpgsql/parser.ts'
@@ -29,7 +30,7 @@ import type { Level } from './context.ts'
 import { Cursors } from './cursors.ts'
 import type { Frame } from './frame.ts'
 import { type Answer, Queries, type Running, type Using } from './queries.ts'
-import { raise, sqlstateOfCondition, unhandled } from './raise.ts'
+import { errorItem, handles, raise, unhandled } from './raise.ts'
 import { resultTypes } from './record-shapes.ts'
 import type { Counter } from './region.ts'
 
@@ -40,6 +41,11 @@ class Exit {
     this.again = again
     this.label = label
   }
+}
+
+interface Typed {
+  readonly value: Value
+  readonly type: Type
 }
 
 type Columns = Pick<Answer, 'types' | 'names'>
@@ -61,6 +67,9 @@ const returned = Symbol('returned')
 /** How a statement ends, unless the next one follows. */
 type Jump = Exit | typeof returned | undefined
 
+// biome-ignore lint/suspicious/noConfusingVoidType: most statements return nothing
+type Ending = Jump | void
+
 /** The classes of errors that depend only on the data. A handler must not hide a worker thread's own. */
 const sameOnEveryThread = /^(2[0-3F]|P0)/
 
@@ -76,7 +85,7 @@ export class Interpreter {
   /** Rows of RETURN NEXT and RETURN QUERY. */
   readonly rows: Value[] = []
   /** What RETURN has given, in the form of its own type. */
-  result: { readonly value: Value; readonly type: Type } | undefined
+  result: Typed | undefined
   #error: DbError | undefined
   #rowCount = 0
   #pending: Jump
@@ -166,7 +175,7 @@ export class Interpreter {
       caught = error
       // DDL may cure the error, and the rollback releases the locks from which a live query learns its tables.
       if (session.reads !== undefined) session.reads.readsCatalog = true
-      session.procedures.explain(error)
+      session.procedures.explain(this.#level.locate(error))
       this.#level.resume(at)
       yield* undoInSlices(session, name)
       session.block.rollbackTo(name)
@@ -179,11 +188,8 @@ export class Interpreter {
     this.#frame.cut(length, scope)
     const outer = this.#error
     this.#error = caught
-    const names: [string, string][] = [
-      ['sqlstate', caught.sqlstate],
-      ['sqlerrm', caught.message],
-    ]
-    for (const [name, value] of names) this.#frame.declare(name, textOid, -1, value)
+    this.#frame.declare('sqlstate', textOid, -1, caught.sqlstate)
+    this.#frame.declare('sqlerrm', textOid, -1, caught.message)
     this.#frame.scope = handler
     try {
       return yield* this.#all(handler.body)
@@ -204,13 +210,42 @@ export class Interpreter {
     return jump
   }
 
-  // biome-ignore lint/suspicious/noConfusingVoidType: most statements return nothing
-  *#run(s: Statement): Running<Jump | void> {
+  /** Not a generator itself: each one between a statement and its block costs an allocation, and a step of unwinding. */
+  #run(s: Statement): Running<Ending> {
     switch (s.kind) {
       case 'null':
-        return
+        return settled(undefined)
       case 'sql':
-        return yield* this.#done(s, yield* this.#queries.statement(s.text, s.into && (s.strict ? 2 : 1)))
+        return this.#sql(s)
+      case 'assign':
+        return this.#assign(s)
+      case 'if':
+        return this.#if(s)
+      case 'case':
+        return this.#case(s)
+      case 'while':
+      case 'for':
+      case 'query':
+      case 'fetched':
+      case 'foreach':
+        return this.#loop(s)
+      case 'return':
+        return this.#return(s)
+      case 'rows':
+        return this.#returnQuery(s.source)
+      case 'block':
+        return this.#block(s)
+      case 'fetch':
+        return this.#fetch(s)
+      case 'raise':
+        return this.#raise(s)
+      default:
+        return this.#runOther(s)
+    }
+  }
+
+  *#runOther(s: Statement): Running<Ending> {
+    switch (s.kind) {
       case 'execute':
         return yield* this.#done({ ...s, perform: true }, yield* this.#dynamic(s.expr, s.using), true)
       case 'call': {
@@ -222,57 +257,35 @@ export class Interpreter {
       case 'openbound':
         yield* this.#open(s)
         return
-      case 'fetch':
-        return yield* this.#fetch(s)
       case 'close':
         return this.#cursors.close(s.cursor)
       case 'end':
         // The end of a transaction closes the scans of the loops.
         this.#level.loops = undefined
         return yield* this.#session.endWithin(this.#level.atomic, s)
-      case 'assign':
-        return yield* this.#assign(s)
-      case 'raise':
-        return yield* this.#raise(s)
       case 'assert': {
         if (/^(of|[fn0])/i.test(this.#session.settings.find('plpgsql.check_asserts') ?? 'on')) return
         if ((yield* this.#value(s.test, boolOid)) === true) return
         const message = s.message === undefined ? null : yield* this.#value(s.message, textOid)
         throw new DbError('assert_failure', message ?? 'assertion failed')
       }
-      case 'if':
-        for (const b of s.branches) {
-          if (b.test === undefined || (yield* this.#value(b.test, boolOid)) === true) return yield* this.#all(b.body)
-        }
-        return
-      case 'case':
-        return yield* this.#case(s)
-      case 'while':
-      case 'for':
-      case 'query':
-      case 'fetched':
-      case 'foreach':
-        return yield* this.#loop(s)
       case 'exit':
         return s.when === undefined || (yield* this.#value(s.when, boolOid)) === true
           ? new Exit(s.again, s.label)
           : undefined
-      case 'return':
-        return yield* this.#return(s)
-      case 'rows':
-        return yield* this.#returnQuery(s.source)
       case 'diagnostics':
         for (const { target, item } of s.items) {
           const [value, type] = this.#diagnostic(item, s.stacked)
           yield* this.#store(target, value, this.#frame.typeOf(type))
         }
-        return
-      case 'block':
-        return yield* this.#block(s)
     }
   }
 
   // ---- SQL
+
+  *#sql(s: Statement & { kind: 'sql' }): Running {
+    yield* this.#done(s, yield* this.#queries.statement(s.text, s.into && (s.strict ? 2 : 1)))
+  }
 
   *#dynamic(expr: string, using: readonly string[]): Running<Answer> {
     const { text, values } = yield* this.#dynamicText(expr, using)
@@ -335,7 +348,7 @@ export class Interpreter {
   }
 
   /** Counts what a statement has done, and gives its row to the variables. */
-  *#done(
+  #done(
     s: { into: readonly Target[] | undefined; strict: boolean; perform: boolean },
     answer: Answer,
     dynamic = false,
@@ -349,7 +362,7 @@ export class Interpreter {
           hint:
             command === 'select' ? 'If you want to discard the results of a SELECT, use PERFORM instead.' : undefined,
         })
-      return
+      return settled(undefined)
     }
     if (names.length === 0 && command !== 'select')
       throw new DbError('syntax_error', 'INTO used with a command that cannot return data')
@@ -358,7 +371,7 @@ export class Interpreter {
       throw new DbError('too_many_rows', 'query returned more than one row', {
         hint: 'Make sure the query returns a single row, or use LIMIT 1.',
       })
-    yield* this.#spread(s.into, rows[0], answer)
+    return this.#spread(s.into, rows[0], answer)
   }
 
   /** Gives a row's columns to variables, or all of them to one that holds rows. */
@@ -387,16 +400,15 @@ export class Interpreter {
   }
 
   /** An expression's value with its type, which is the wanted one where there is an assignment cast to it. */
-  *#typed(
-    expr: string,
-    wanted: number | undefined,
-    text = expr,
-    element?: string,
-  ): Running<{ value: Value; type: Type }> {
+  #typed(expr: string, wanted: number | undefined, text = expr, element?: string): Running<Typed> {
     const type = wanted === recordOid ? undefined : wanted
     const simple = this.#queries.planned(type, text)
-    if (simple !== undefined) return { value: this.#queries.evaluate(simple), type: simple.type }
-    const { rows, types } = yield* this.#queries.expression(expr, type, text, element)
+    if (simple !== undefined) return settled({ value: this.#queries.evaluate(simple), type: simple.type })
+    return this.#onlyValue(this.#queries.expression(expr, type, text, element))
+  }
+
+  *#onlyValue(query: Running<Answer>): Running<Typed> {
+    const { rows, types } = yield* query
     if (rows.length > 1) throw new DbError('cardinality_violation', 'query returned more than one row')
     if (types.length !== 1) throw new DbError('syntax_error', `query returned ${types.length} columns`)
     return { value: rows.length === 0 ? null : rows[0][0], type: types[0] }
@@ -442,6 +454,14 @@ export class Interpreter {
   }
 
   // ---- control
+
+  *#if({ branches }: Statement & { kind: 'if' }): Running<Jump> {
+    for (let i = 0; i < branches.length; i++) {
+      const { test, body } = branches[i]
+      if (test === undefined || (yield* this.#value(test, boolOid)) === true) return yield* this.#all(body)
+    }
+    return undefined
+  }
 
   *#case(s: Statement & { kind: 'case' }): Running<Jump> {
     const frame = this.#frame
@@ -733,46 +753,13 @@ export class Interpreter {
   #diagnostic(item: string, stacked: boolean): [value: Value, type: number] {
     const error = this.#error
     if (stacked && error === undefined) throw unhandled('GET STACKED DIAGNOSTICS')
-    switch (item) {
-      case 'row_count':
-        return [this.#rowCount, int4Oid]
-      case 'returned_sqlstate':
-        return [error?.sqlstate ?? '', textOid]
-      case 'message_text':
-        return [error?.message ?? '', textOid]
-      case 'pg_exception_detail':
-        return [error?.detail ?? '', textOid]
-      case 'pg_exception_hint':
-        return [error?.hint ?? '', textOid]
-      case 'constraint_name':
-        return [error?.constraint ?? '', textOid]
-      case 'table_name':
-        return [error?.table ?? '', textOid]
-      case 'column_name':
-        return [error?.column ?? '', textOid]
-      case 'schema_name':
-        return [error?.schema ?? '', textOid]
-      case 'pg_datatype_name':
-        return [error?.dataType ?? '', textOid]
-      case 'pg_exception_context':
-        return [error?.where ?? '', textOid]
-      case 'pg_context':
-        return [this.#session.procedures.context, textOid]
-      default:
-        throw new DbError('syntax_error', `unrecognized GET DIAGNOSTICS item "${item}"`)
-    }
+    if (item === 'row_count') return [this.#rowCount, int4Oid]
+    return [item === 'pg_context' ? this.#session.procedures.context : errorItem(item, error), textOid]
   }
 
   #type(declared: { readonly type: string }): DeclaredType {
     return this.#code.typeOf(declared, this.#session.catalog, this.#queries, this.#frame, this.#function)
   }
-}
-
-/** Whether a handler's condition takes an error: by name, by SQLSTATE, by the class that it names, or all but cancels. */
-function handles(condition: string, error: DbError): boolean {
-  if (condition === 'others') return error.code !== 'query_canceled' && error.code !== 'assert_failure'
-  const state = sqlstateOfCondition(condition)
-  return state.endsWith('000') ? state.slice(0, 2) === error.sqlstate.slice(0, 2) : state === error.sqlstate
 }
 
 /** The OUT parameters as the row that they make, or the only one. Arguments are the frame's first variables. */

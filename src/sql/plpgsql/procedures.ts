@@ -261,17 +261,24 @@ export class Procedures {
     const outer = this.#running
     const step = () => running.next()
     level.outer = outer
+    // Undefined while it is suspended, when other code runs.
+    let traces: boolean | undefined
     try {
       for (;;) {
         this.#running = level
+        traces = DbError.tracesConditions
+        DbError.tracesConditions = false
         const next = terms === undefined ? step() : this.#session.actingAs(terms, step)
         if (next.done) return next.value
         this.#running = outer
+        DbError.tracesConditions = traces
+        traces = undefined
         yield next.value
       }
     } catch (error) {
-      throw this.explain(error)
+      throw this.explain(level.locate(error))
     } finally {
+      if (traces !== undefined) DbError.tracesConditions = traces
       running.return(undefined as T)
       this.#running = outer
     }
@@ -470,6 +477,10 @@ export class Procedures {
       // Recursion may take as long as a loop.
       if (this.#depth > 1 && this.#session.sliceSpent) yield YIELD
       return yield* running
+    } catch (error) {
+      // The routine's own search_path still applies to the names in the context.
+      const level = this.#running
+      throw level?.source === undefined ? error : this.explain(level.locate(error))
     } finally {
       this.#depth--
       resume()

@@ -41,11 +41,12 @@ import { runPlan } from '../session/portals/run-plan.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
 import type { PlanContext } from '../session/statements/plan-context.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
+import type { Field } from '../session-api.ts'
 import { arrayOf } from '../types/container/array.ts'
 import { RecordType, SqlRecord } from '../types/container/record.ts'
 import { recordOid } from '../types/oids.ts'
 import type { Type, Value } from '../types/type.ts'
-import type { Level } from './context.ts'
+import { type Level, within } from './context.ts'
 import { type Frame, unassigned } from './frame.ts'
 import { fieldsOf, resultTypes, sameShape, withCollations } from './record-shapes.ts'
 
@@ -119,6 +120,7 @@ export class Places {
   }
 }
 
+const noFields: readonly Field[] = []
 const nothing: Answer = { text: '', rows: [], types: [], names: [], count: 0, command: 'utility' }
 
 function read(text: string, expression?: string, element?: string): Place {
@@ -152,15 +154,6 @@ function placeIn(places: Map<string, Place>, text: string): Place {
     places.set(text, place)
   }
   return place
-}
-
-/** A place in a routine's SQL is none in the statement that the client has sent. */
-function within(error: unknown, text: string, expression: string | undefined): unknown {
-  if (!(error instanceof DbError) || error.position === undefined) return error
-  error.internalQuery = expression ?? text
-  error.internalPosition = error.position - text.length + error.internalQuery.length
-  error.position = undefined
-  return error
 }
 
 /** How errors tell of the SQL that runs. */
@@ -386,18 +379,6 @@ export class Queries {
     return plan
   }
 
-  *#run(place: Place, wanted: number | undefined, using: Using | undefined, most?: number): Running<Answer> {
-    const level = this.#level
-    try {
-      return yield* this.#perform(place, wanted, using, most)
-    } catch (error) {
-      if (error instanceof DbError && error.position !== undefined) level.sql = undefined
-      throw this.#session.procedures.explain(within(error, place.text, place.expression))
-    } finally {
-      level.sql = undefined
-    }
-  }
-
   /** Where a procedure's results go. */
   #variablesOf(f: FunctionDescriptor, { outputs }: ProcedureCall): number[] {
     return outputsOf(f).map((position, i) => {
@@ -435,64 +416,86 @@ export class Queries {
     return { ...nothing, text, rows, count, types: fields.map((f) => f.type), names: fields.map((f) => f.name) }
   }
 
-  /** Runs one statement as one of the transaction's own. */
-  *#perform(place: Place, wanted: number | undefined, using: Using | undefined, most?: number): Running<Answer> {
+  /** Runs one statement as one of the transaction's own. After an error the level still names it, for `Procedures.explain`. */
+  *#run(place: Place, wanted: number | undefined, using: Using | undefined, most?: number): Running<Answer> {
     const session = this.#session
-    const { node, text } = place
-    if (node === undefined && place.query === undefined) return nothing
-    this.#level.sql = () => lineOf(place)
-    const kind = node === undefined ? 'SelectStmt' : Object.keys(node)[0]
-    // PL/pgSQL has statements of its own for the end of a transaction.
-    if (kind === 'TransactionStmt') {
-      this.#level.sql = undefined
-      throw new DbError(
-        'feature_not_supported',
-        using === undefined
-          ? 'unsupported transaction command in PL/pgSQL'
-          : 'EXECUTE of transaction commands is not implemented',
+    const level = this.#level
+    if (place.node === undefined && place.query === undefined) return nothing
+    const values = using === undefined ? this.#frame.values.slice() : using.map((u) => u.value)
+    if (!this.#begin(place, using !== undefined))
+      return this.#end(
+        yield* this.#command(place.text, place.node!, { parameters: this.#parameters(using, []), values }),
       )
-    }
-    if (
-      using !== undefined &&
-      node !== undefined &&
-      'CreateTableAsStmt' in node &&
-      node.CreateTableAsStmt.is_select_into
-    ) {
-      this.#level.sql = undefined
-      throw new DbError('feature_not_supported', 'EXECUTE of SELECT ... INTO is not implemented', {
-        hint: 'You might want to use EXECUTE ... INTO or EXECUTE CREATE TABLE ... AS instead.',
-      })
-    }
-    const values = using === undefined ? [...this.#frame.values] : using.map((u) => u.value)
-    if (!isPlanned(kind)) return yield* this.#command(text, node!, { parameters: this.#parameters(using, []), values })
     const plan = yield* lockedPlan(session, () => this.#plan(place, wanted, using, values), values)
+    const routine = this.#admit(place, plan)
+    const targets = routine && using === undefined ? this.#variablesOf(routine, plan.query.call!) : undefined
+    const { text, types, names, rowFields: collated } = place
+    const { command, fields = noFields, writes } = plan
+    const { rows, count, affected } = yield* runPlan(
+      session,
+      plan,
+      fields,
+      values,
+      level.looks,
+      writes ? undefined : most,
+    )
+    if (routine !== undefined) {
+      const result = yield* session.procedures.procedure(routine, rows[0] ?? [], using !== undefined)
+      return this.#end({ ...nothing, text, ...result, rows: result.types.length === 0 ? [] : [result.values], targets })
+    }
+    const result = collated ? withRowCollations(rows, collated) : rows
+    return this.#end({
+      text,
+      rows: result,
+      types,
+      names,
+      count: command === 'select' ? count : affected,
+      command,
+      plan,
+    })
+  }
+
+  #end(answer: Answer): Answer {
+    this.#level.sql = this.#level.source = undefined
+    return answer
+  }
+
+  /** Rejects the statements that a routine cannot run. Returns whether this one has a plan. */
+  #begin(place: Place, isDynamic: boolean): boolean {
+    const { node } = place
+    this.#level.source = place
+    if (node !== undefined && place.plans.any === undefined) requireRunnable(node, isDynamic)
+    this.#level.sql = () => lineOf(place)
+    return node === undefined || place.plans.any !== undefined || isPlanned(Object.keys(node)[0])
+  }
+
+  /** Returns the procedure that the plan calls, if any. Throws if the routine must not write. */
+  #admit(place: Place, plan: Plan): FunctionDescriptor | undefined {
     if (!this.#level.looks && plan.query.modify !== undefined)
       throw new DbError(
         'feature_not_supported',
         `${plan.command.toUpperCase()} is not allowed in a non-volatile function`,
       )
     if (isSimple(place, plan)) this.#level.sql = undefined
-    const { types, names, rowFields: collated } = place
-    const { fields = [] } = plan
-    const { call } = plan.query
-    const routine = call && calledProcedure(plan.builder.context, plan.query)
-    const targets = routine && using === undefined ? this.#variablesOf(routine, call!) : undefined
-    const { rows, count, affected } = yield* runPlan(
-      session,
-      plan,
-      fields,
-      values,
-      this.#level.looks,
-      plan.writes ? undefined : most,
-    )
-    if (routine !== undefined) {
-      const result = yield* session.procedures.procedure(routine, rows[0] ?? [], using !== undefined)
-      return { ...nothing, text, ...result, rows: result.types.length === 0 ? [] : [result.values], targets }
-    }
-    const { command } = plan
-    const result = collated ? rows.map(([row, ...others]) => [row && withCollations(row, collated), ...others]) : rows
-    return { text, rows: result, types, names, count: command === 'select' ? count : affected, command, plan }
+    return plan.query.call && calledProcedure(plan.builder.context, plan.query)
   }
+}
+
+function requireRunnable(node: Node, isDynamic: boolean): void {
+  // PL/pgSQL has statements of its own for the end of a transaction.
+  if ('TransactionStmt' in node)
+    throw new DbError(
+      'feature_not_supported',
+      isDynamic ? 'EXECUTE of transaction commands is not implemented' : 'unsupported transaction command in PL/pgSQL',
+    )
+  if (isDynamic && 'CreateTableAsStmt' in node && node.CreateTableAsStmt.is_select_into)
+    throw new DbError('feature_not_supported', 'EXECUTE of SELECT ... INTO is not implemented', {
+      hint: 'You might want to use EXECUTE ... INTO or EXECUTE CREATE TABLE ... AS instead.',
+    })
+}
+
+function withRowCollations(rows: Answer['rows'], fields: readonly RowField[]): Answer['rows'] {
+  return rows.map(([row, ...others]) => [row && withCollations(row, fields), ...others])
 }
 
 /** An array or a document with the value for one of its elements, as UPDATE would make it. */

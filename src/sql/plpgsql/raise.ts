@@ -59,3 +59,30 @@ export function unhandled(what: string): DbError {
     `${what} cannot be used outside an exception handler`,
   )
 }
+
+/** Whether a handler's condition takes an error: by name, by SQLSTATE, by the class that it names, or all but cancels. */
+export function handles(condition: string, error: DbError): boolean {
+  if (condition === 'others') return error.code !== 'query_canceled' && error.code !== 'assert_failure'
+  const state = sqlstateOfCondition(condition)
+  return state.endsWith('000') ? state.slice(0, 2) === error.sqlstate.slice(0, 2) : state === error.sqlstate
+}
+
+const errorFields: ReadonlyMap<string, keyof DbError> = new Map([
+  ['returned_sqlstate', 'sqlstate'],
+  ['message_text', 'message'],
+  ['pg_exception_detail', 'detail'],
+  ['pg_exception_hint', 'hint'],
+  ['constraint_name', 'constraint'],
+  ['table_name', 'table'],
+  ['column_name', 'column'],
+  ['schema_name', 'schema'],
+  ['pg_datatype_name', 'dataType'],
+  ['pg_exception_context', 'where'],
+] as const)
+
+/** Returns an item of GET STACKED DIAGNOSTICS. */
+export function errorItem(item: string, error: DbError | undefined): string {
+  const field = errorFields.get(item)
+  if (field === undefined) throw new DbError('syntax_error', `unrecognized GET DIAGNOSTICS item "${item}"`)
+  return String(error?.[field] ?? '')
+}

@@ -32,8 +32,8 @@ export function* lockedPlan(
       yield WAIT
       continue
     }
-    for (const { key, mode } of locks) {
-      while (tx.lockTable(key, mode) === WAIT) {
+    for (let i = 0; i < locks.length; i++) {
+      while (tx.lockTable(locks[i].key, locks[i].mode) === WAIT) {
         waited = true
         session.blocker = tx.blocker
         yield WAIT

@@ -142,44 +142,39 @@ export function* runPlan(
   run.isStatement = isStatement
   run.restartPoint = restartPoint
   try {
-    let result: PlanResult | undefined
-    while (result === undefined) result = yield* rowsOf(run, fields, most)
-    if (plan.fields?.length !== 0) return result
-    // Rows without columns are still rows.
-    run.x.grow(8 * result.count)
-    return { ...result, rows: new Array(Math.min(result.count, most)).fill([]) }
+    // A restart replaces the execution, and its rows are discarded.
+    for (let { x } = run; ; x = run.x) {
+      x.readsAllRows = most === Infinity
+      const rows: Value[][] = []
+      let count = 0
+      let memory: Account | undefined
+      for (let step = run.next(); step !== END && run.x === x; step = run.next()) {
+        if (step !== ROW) {
+          yield step
+          continue
+        }
+        count++
+        if (fields.length === 0) continue
+        if (rows.push(rowOf(x, fields)) > 1) {
+          x.grow(48 + 16 * fields.length)
+          memory ??= Account.unlimited(session)
+          for (const { slot } of fields) memory.grow(valueBytes(x.r[slot]))
+        }
+        if (count === most) break
+      }
+      memory?.release()
+      for (let step: Step; run.x === x && (step = run.check(true)) !== END;) yield step
+      if (run.x !== x) continue
+      if (plan.fields?.length !== 0) return { rows, count, affected: x.affected }
+      // Rows without columns are still rows.
+      x.grow(8 * count)
+      return { rows: new Array(Math.min(count, most)).fill([]), count, affected: x.affected }
+    }
   } finally {
     run.close()
   }
 }
 
-/** Returns undefined if the statement has restarted. */
-function* rowsOf(run: PlanRun, fields: readonly Field[], most: number): Generator<Step, PlanResult | undefined, void> {
-  const { x } = run
-  x.readsAllRows = most === Infinity
-  const rows: Value[][] = []
-  let count = 0
-  let values: Account | undefined
-  for (let step = run.next(); step !== END && run.x === x; step = run.next()) {
-    if (step !== ROW) {
-      yield step
-      continue
-    }
-    count++
-    if (fields.length === 0) continue
-    rows.push(fields.map((f) => x.r[f.slot]))
-    if (rows.length > 1) {
-      x.grow(48 + 16 * fields.length)
-      values ??= Account.unlimited(x.session)
-      for (const { slot } of fields) values.grow(valueBytes(x.r[slot]))
-    }
-    if (count === most) break
-  }
-  values?.release()
-  while (run.x === x) {
-    const step = run.check(true)
-    if (step === END) return { rows, count, affected: x.affected }
-    yield step
-  }
-  return undefined
+function rowOf({ r }: Execution, fields: readonly Field[]): Value[] {
+  return fields.map(({ slot }) => r[slot])
 }

@@ -105,7 +105,9 @@ export class OwnCatalog {
 
   /** Takes back all but the first changes. */
   cutTo(count: number): void {
-    if (count < this.#changes.length) this.#epoch.advance()
+    // Another catalog object would have routines planned again.
+    if (count === this.#changes.length) return
+    this.#epoch.advance()
     this.#changes.length = count
     this.#refilled = this.#refilled.filter(({ changes }) => changes <= count)
     this.#laid = undefined

@@ -29,6 +29,11 @@ export class SystemRows extends Map<number, RowReader> {
     return super.set(oid, rows)
   }
 
+  /** Clearing an empty map would allocate. */
+  override clear(): void {
+    if (this.size > 0) super.clear()
+  }
+
   /** Drops the rows if the catalog or the role has changed. */
   refresh(): void {
     const { catalog, role, catalogWriter } = this.#session

@@ -379,12 +379,12 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   }
 
   lockTable(table: string, mode: number, wait = true, storage = 0): Step {
-    const name = `table ${table} ${mode}`
-    if (!this.pending.byName.has(name)) {
+    // Weak modes do not conflict with each other, so only strong ones are taken on every node.
+    const name = mode <= rowExclusive ? undefined : `table ${table} ${mode}`
+    if (name === undefined || !this.pending.byName.has(name)) {
       const step = this.lockTableHere(table, mode, wait)
       if (step !== ROW) return step
-      // Weak modes do not conflict with each other, so only strong ones are taken on every node.
-      if (mode <= rowExclusive) return wait ? this.#admit(table, mode) : ROW
+      if (name === undefined) return wait ? this.#admit(table, mode) : ROW
       if (this.#admit(table, mode) === WAIT) return WAIT
     }
     let lock = this.#strongLocks?.get(name)

@@ -98,6 +98,12 @@ export class SessionPortals implements Portals {
     for (const [name, { portal }] of this.#named) yield [name, portal]
   }
 
+  /** Returns each cursor with its position, or undefined if there is none. */
+  positions(): (readonly [cursor: { at: unknown }, at: unknown])[] | undefined {
+    if (this.#named.size === 0 && (this.#unnamed === undefined || !('at' in this.#unnamed))) return undefined
+    return [...this].flatMap(([, portal]) => ('at' in portal ? [[portal, portal.at] as const] : []))
+  }
+
   /** CLOSE ALL. */
   closeAll(): void {
     this.#closeWhere(() => true)
@@ -119,7 +125,7 @@ export class SessionPortals implements Portals {
 
   /** Ends those that were made since the mark. */
   rollbackTo(mark: number): void {
-    this.#closeWhere((n) => !n.kept && n.number > mark)
+    if (this.mark > mark) this.#closeWhere((n) => !n.kept && n.number > mark)
   }
 
   #closeWhere(which: (n: Named) => boolean): void {

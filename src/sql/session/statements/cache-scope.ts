@@ -109,7 +109,8 @@ export class CacheScopes {
     const known = this.#scope
     if (known?.role === role && known.settings === settings && known.isShared === isShared) return known
     const key = `${isShared ? '' : this.privatePrefix}${databaseOid} ${role} ${settings} `
-    const [simple, normalized, prepared, templates, routines] = ['s', 'n', 'p', 't', 'r'].map((kind) => key + kind)
+    // A closure over `key` would make every call allocate.
+    const [simple, normalized, prepared, templates, routines] = [`${key}s`, `${key}n`, `${key}p`, `${key}t`, `${key}r`]
     return (this.#scope = { key, isShared, role, settings, simple, normalized, prepared, templates, routines })
   }
 }

@@ -22,8 +22,7 @@ export class Effects {
 
   constructor(session: StatementContext, plan?: Plan) {
     // A function or a trigger may fetch from a cursor, which keeps its rows.
-    if (plan === undefined || plan.builder.callsVolatile || plan.writes)
-      for (const [, portal] of session.portals) if ('at' in portal) (this.#cursors ??= []).push([portal, portal.at])
+    if (plan === undefined || plan.builder.callsVolatile || plan.writes) this.#cursors = session.portals.positions()
     this.#session = session
     this.#overlay = session.transaction().overlay.mark
     this.#participants = markParticipants(session)

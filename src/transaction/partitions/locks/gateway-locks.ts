@@ -202,7 +202,8 @@ export class GatewayLocks {
     if (known !== undefined) this.#forgetVersion(text)
     const request = { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 }
     const name = `latest ${text}`
-    const local = pending.byName.has(name) ? undefined : store.leaseholder.reads.readNow(request)
+    const local =
+      pending.byName.size > 0 && pending.byName.has(name) ? undefined : store.leaseholder.reads.readNow(request)
     if (local !== undefined) return local
     if (run.mode !== 'dry')
       return pending.get(name, () => store.routing.ask(readOperation, key, request, this.#transaction))?.value
@@ -243,7 +244,7 @@ export class GatewayLocks {
 
   releaseSpare(): void {
     const { rowLocks, ended } = this.#transaction
-    const keys = Array.from(this.#spare.keys(), textKey).filter((key) => rowLocks.find(key) < 0)
+    const keys = [...this.#spare.keys()].map(textKey).filter((key) => rowLocks.find(key) < 0)
     this.epoch++
     this.#guarded = undefined
     this.#spare.clear()

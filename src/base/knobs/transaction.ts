@@ -21,7 +21,7 @@ export const transactionKnobs = {
   minResidentPageBytes: threshold(8 * 1024 * 1024, 1),
   /** The most that it keeps. */
   maxResidentPageBytes: threshold(512 * 1024 * 1024, 1),
-  /** Row locks of a transaction beyond these have no entry in the lock table. */
+  /** A transaction with more row locks claims no slots of the lock table, and every request consults its set. */
   explicitRowLocks: threshold(1024, 2, 16),
   /** Keys of a large commit that are encoded in one turn. */
   sortedWritesSliceKeys: threshold(512, 5),

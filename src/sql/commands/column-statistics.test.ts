@@ -51,3 +51,15 @@ test('every value of a column with few is listed', () => {
   const found = analyze(int4, (row) => (row < 3 ? -1 : row % 150))
   assert.deepEqual([found.commonValues.length, found.commonFrequencies.at(-1), found.histogram], [151, 0.0001, []])
 })
+
+test('equal values with different spellings are one value', () => {
+  const numeric = builtinType(1700)
+  const found = analyze(1700, (row) => numeric.parse(`${row % 3}.${'0'.repeat(row % 4)}`, -1, undefined as never))
+  assert.deepEqual([found.distinct, found.commonValues.map(Number)], [3, [0, 1, 2]])
+})
+
+test('a type without an order has distinct values, and no histogram', () => {
+  const lquery = 16055
+  const found = analyze(lquery, (row) => `a${row % 1000}.*`)
+  assert.deepEqual([found.distinct, found.histogram], [1000, []])
+})

@@ -1,11 +1,14 @@
 /** The distribution of one column, from its values in ANALYZE's sample. */
 
 import { knobs, type Steps, YIELD } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
 import type { ColumnStatistics } from '../catalog/descriptors.ts'
 import { hasKeys, hasPart } from '../catalog/stored-constants.ts'
-import { abbreviatedKey, KeySort } from '../execute/operators/incremental-sort.ts'
+import { KeySort } from '../execute/operators/incremental-sort.ts'
+import { BytesKey } from '../execute/operators/sort-keys.ts'
 import type { CatalogAccess, Waiting } from '../session/contexts.ts'
-import { abbreviatesIntegers, abbreviatorOf } from '../types/abbreviation.ts'
+import { byteaOid } from '../types/oids.ts'
+import { builtinType } from '../types/registry.ts'
 import { plainContext, type Type, type Value } from '../types/type.ts'
 
 const buckets = 100
@@ -43,83 +46,52 @@ function visitRange(from: number, to: number, visit: (i: number) => unknown): vo
   for (let i = from; i < to; i++) visit(i)
 }
 
-function* sorted(session: Waiting, sort: KeySort): Steps<Int32Array> {
-  const slice = {
-    get spent(): boolean {
-      return session.sliceSpent
-    },
-  }
-  while (sort.step(slice) === YIELD) yield YIELD
-  return Int32Array.from(sort.order)
-}
+/** Groups values by sorting their index keys as bytes. So each is decoded once, and none stays on the heap. */
+class Grouping {
+  readonly #type: Type
+  readonly #isOrdered: boolean
+  /** Limit: the sample's size times that of a value that is not wide. */
+  readonly #keys = new ByteWriter(1024)
+  /** By key: its row, and its start in `#keys`. */
+  readonly #rows: Int32Array
+  readonly #bounds: Int32Array
+  #count = 0
 
-interface Grouping {
-  add(row: number, value: Value): void
-  finish(session: Waiting, isOrdered: boolean): Steps<Groups>
-}
-
-/** Sorts abbreviations, and decodes only the values that tie. So no value stays on the heap. */
-function groupingBySort(valueAt: (row: number) => Value, sampled: number, type: Type): Grouping {
-  const abbreviate = abbreviatorOf(type)!
-  const isExact = abbreviatesIntegers(type)
-  const rows = new Int32Array(sampled)
-  const keys = new Float64Array(sampled)
-  let count = 0
-  const compare = (a: number, b: number): number => {
-    if (keys[a] !== keys[b]) return keys[a] - keys[b]
-    return isExact && Number.isSafeInteger(keys[a]) ? 0 : type.compare(valueAt(rows[a]), valueAt(rows[b]))
+  constructor(sampled: number, type: Type, isOrdered: boolean) {
+    this.#type = type
+    this.#isOrdered = isOrdered
+    this.#rows = new Int32Array(sampled)
+    this.#bounds = new Int32Array(sampled + 1)
   }
-  return {
-    add(row, value) {
-      rows[count] = row
-      keys[count++] = abbreviate(value)
-    },
-    *finish(session) {
-      const order = yield* sorted(session, new KeySort(count, [abbreviatedKey((i) => keys[i], compare)]))
-      const counts = new Int32Array(count)
-      let size = 0
-      yield* inSlices(session, count, (i) => {
-        if (size === 0 || compare(order[size - 1], order[i]) !== 0) order[size++] = order[i]
-        counts[size - 1]++
-      })
-      return { size, counts, value: (group) => valueAt(rows[order[group]]) }
-    },
-  }
-}
 
-function groupingByHash(sampled: number, type: Type): Grouping {
-  const groups = new Map<unknown, number>()
-  const values: Value[] = []
-  const counts = new Int32Array(sampled)
-  return {
-    add(_, value) {
-      const key = type.key(value)
-      let group = groups.get(key)
-      if (group === undefined) groups.set(key, (group = values.push(value) - 1))
-      counts[group]++
-    },
-    *finish(session, isOrdered) {
-      groups.clear()
-      const size = values.length
-      if (!isOrdered) return { size, counts, value: (group) => values[group] }
-      const abbreviate = abbreviatorOf(type) ?? (() => 0)
-      const compare = (a: number, b: number): number => type.compare(values[a], values[b])
-      const order = yield* sorted(session, new KeySort(size, [abbreviatedKey((i) => abbreviate(values[i]), compare)]))
-      return { size, counts: order.map((group) => counts[group]), value: (group) => values[order[group]] }
-    },
+  add(row: number, value: Value): void {
+    if (this.#isOrdered) this.#type.encodeKey(value, this.#keys)
+    else this.#keys.utf8(String(this.#type.key(value)))
+    this.#rows[this.#count++] = row
+    this.#bounds[this.#count] = this.#keys.length
   }
-}
 
-/** Sorts if abbreviations settle most comparisons, as judged by the first rows. */
-function groupingOf(valueAt: (row: number) => Value, sampled: number, type: Type): Grouping {
-  if (abbreviatesIntegers(type)) return groupingBySort(valueAt, sampled, type)
-  const abbreviate = abbreviatorOf(type)
-  if (abbreviate === undefined) return groupingByHash(sampled, type)
-  const first = Array.from({ length: Math.min(sampled, knobs.analyzeSliceValues) }, (_, row) => valueAt(row))
-  const keys = first.filter((value) => value !== null && !(value instanceof WideValue)).map(abbreviate)
-  return new Set(keys).size > 0.99 * keys.length
-    ? groupingBySort(valueAt, sampled, type)
-    : groupingByHash(sampled, type)
+  *finish(session: Waiting, valueAt: (row: number) => Value): Steps<Groups> {
+    const [count, rows, bounds] = [this.#count, this.#rows, this.#bounds]
+    const type = builtinType(byteaOid)
+    const bytes = { type, slabs: [this.#keys.slab], starts: bounds, ends: bounds.subarray(1) }
+    const key = new BytesKey({ bytes, nulls: undefined }, { type, descending: false, nullsFirst: false })
+    const sort = new KeySort(count, [key])
+    const slice = {
+      get spent(): boolean {
+        return session.sliceSpent
+      },
+    }
+    while (sort.step(slice) === YIELD) yield YIELD
+    const order = Int32Array.from(sort.order)
+    const counts = new Int32Array(count)
+    let size = 0
+    yield* inSlices(session, count, (i) => {
+      if (size === 0 || key.compare(order[size - 1], order[i]) !== 0) order[size++] = order[i]
+      counts[size - 1]++
+    })
+    return { size, counts, value: (group) => valueAt(rows[order[group]]) }
+  }
 }
 
 /** Returns the bounds of buckets with equally many values. A group counts for at most 1,000, and a common one for none. */
@@ -153,7 +125,9 @@ export function* columnStatistics(
 ): Steps<ColumnStatistics> {
   const plain = plainContext(session.types)
   const text = (v: Value): string => type.format(v, plain)
-  const grouping = hasKeys(session.types.types, type.oid) ? groupingOf(valueAt, sampled, type) : undefined
+  // Rows can be compared only up to their first field without an order.
+  const isOrdered = !hasPart(session.types.types, type.oid, (part) => !part.ordered)
+  const grouping = hasKeys(session.types.types, type.oid) ? new Grouping(sampled, type, isOrdered) : undefined
   let [n, narrow, widths] = [0, 0, 0]
   yield* inSlices(session, sampled, (row) => {
     const value = valueAt(row)
@@ -174,9 +148,7 @@ export function* columnStatistics(
       histogram: [],
       correlation: 0,
     }
-  // Rows can be compared only up to their first field without an order.
-  const isOrdered = !hasPart(session.types.types, type.oid, (part) => !part.ordered)
-  const groups = yield* grouping.finish(session, isOrdered)
+  const groups = yield* grouping.finish(session, valueAt)
   const { counts } = groups
   const d = groups.size + n - narrow
   let once = n - narrow

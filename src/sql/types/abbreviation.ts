@@ -64,11 +64,6 @@ export function abbreviatorOf(type: Type): Abbreviate | undefined {
   return byOrder.get(type.compare)
 }
 
-/** Whether values whose abbreviations are the same safe integer are equal. */
-export function abbreviatesIntegers(type: Type): boolean {
-  return abbreviatorOf(type) === ofNumber
-}
-
 /** 'number': doubles or coefficients order the values. 'text': so do their stored bytes, or their code points. 'padded': after trimming. */
 export function sortFormOf(type: Type): 'number' | 'text' | 'padded' | undefined {
   const abbreviate = abbreviatorOf(type)

@@ -68,7 +68,7 @@ function tieOfPiece(key: number): Tie {
 }
 
 /** Stored UTF-8 or UUIDs, a piece at each depth. */
-class BytesKey implements KeyColumn {
+export class BytesKey implements KeyColumn {
   readonly #bytes: Uint8Array
   readonly #starts: Int32Array
   readonly #ends: Int32Array
@@ -77,7 +77,7 @@ class BytesKey implements KeyColumn {
   readonly #sign: number
   readonly #nullSign: number
 
-  constructor({ bytes, nulls }: ColumnStore, key: Direction) {
+  constructor({ bytes, nulls }: Pick<ColumnStore, 'bytes' | 'nulls'>, key: Direction) {
     // A column store has one slab.
     this.#bytes = bytes!.slabs[0].bytes
     this.#starts = bytes!.starts

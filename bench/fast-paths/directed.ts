@@ -24,7 +24,6 @@ const statements: Record<string, Case['sql']> = {
   'GIN build': 'begin; create index on parcel using gin ((array[depot, route])); rollback',
   'B-tree build': 'create index by_weight on piece (weight, bin); commit; drop index by_weight',
   'cascading DELETE': 'begin; delete from bin; rollback',
-  'DELETE of most rows': 'begin; delete from piece where id % 10 <> 0; rollback',
   'UPDATE of all rows': 'update piece set weight = weight + 1',
   'INSERT of many rows': (i) =>
     `insert into ledger select n, n from generate_series(${i * 20_000}, ${i * 20_000 + 19_999}) n`,

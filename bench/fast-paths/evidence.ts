@@ -49,8 +49,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         directCommits: 'B-tree build (directed)',
         indexOnlyCascades: 'cascading DELETE (directed)',
         keyBatches: 'cascading DELETE (directed)',
-        storedKeys: 'B-tree build (directed)',
-        deleteRuns: 'DELETE of most rows (directed)',
         overlyingLoads: 'UPDATE of all rows (directed)',
         bulkInsert: 'INSERT of many rows (directed)',
       },

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import pg from 'pg'
 import { knobs } from '../../src/base/index.ts'
+import { BatchEntries } from '../../src/sql/execute/modify/batch-entries.ts'
 import { TermWriter } from '../../src/sql/execute/modify/index-writer.ts'
 import { RowWriter } from '../../src/sql/execute/modify/row-writer.ts'
 import { KeptRows } from '../../src/sql/execute/operators/row-store.ts'
@@ -86,6 +87,7 @@ before(async () => {
   count(StoredObject.prototype, 'get', (_, member) => (work.wholeArrays += Number(Array.isArray(member))))
   count(MergeCursor.prototype, 'next', (cursor: MergeCursor) => (work.entries += cursor.batch.count))
   count(RowWriter.prototype, 'writeEntryKey', () => work.indexEntries++)
+  count(BatchEntries.prototype, 'write', () => work.indexEntries++)
   count(TermWriter.prototype, 'termsOf', () => work.indexEntries++)
 })
 after(async () => {

@@ -6,10 +6,6 @@ export const executorKnobs = {
   keyBatches: fastPath(),
   /** A batch of cascades deletes children from their index entries alone. */
   indexOnlyCascades: fastPath(),
-  /** Index builds and large deletions copy index keys from stored rows, without decoding them. */
-  storedKeys: fastPath(),
-  /** A large DELETE takes runs of rows straight from its scan's batches. */
-  deleteRuns: fastPath(),
   /** Fewer checks run one by one. */
   minKeyBatchChecks: threshold(64, 2, 1),
   /** The same where locks need requests. Prefetching takes fewer round trips, but more CPU. */
@@ -202,8 +198,8 @@ export const executorProbes = [
   'distinctParentChecks',
   'keyBatchAbandoned',
   'indexOnlyCascades',
-  'storedKeys',
-  'deleteRuns',
+  'batchWrites',
+  'batchDeclined',
   'keyBatches',
   'lockRuns',
   'neighbourSearchAbandoned',

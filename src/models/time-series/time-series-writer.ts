@@ -29,6 +29,10 @@ export class BucketEraser extends TimeSeriesWriter {
     return false
   }
 
+  override get takesBatches(): boolean {
+    return false
+  }
+
   override delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
     const { name, timeSeries } = this.options.access.descriptor
     if (values[timeSeries!.column - 1] < (timeSeries!.finalBefore ?? Number.NEGATIVE_INFINITY))

@@ -207,7 +207,7 @@ export class CopyIn implements Portal {
     const { access } = writer.options
     const given = new Set(this.#columns.map((c) => c.number))
     this.#defaults = this.#relation.columns.map((c) =>
-      given.has(c.number) ? undefined : compileDefault(scope, access, c.number),
+      given.has(c.number) ? undefined : compileDefault(scope, access, c.number)?.eval,
     )
     if (this.#node.whereClause)
       this.#where = oncePerRow(

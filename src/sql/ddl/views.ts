@@ -14,9 +14,8 @@ import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
 import { relay } from '../execute/awaited.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
-import { copiedColumns } from '../execute/modify/write-inputs.ts'
 import { MovableRun } from '../execute/operators/movable.ts'
-import { ResultRows } from '../execute/vector/result-rows.ts'
+import { type Batch, RenamedBatch } from '../execute/vector/batch.ts'
 import type { Node } from '../parse/parser.ts'
 import { locksFor } from '../plan/partition-reach.ts'
 import { lockList, makePlan } from '../plan/plan.ts'
@@ -26,7 +25,7 @@ import { relyOnWritten } from '../session/portals/plan-locks.ts'
 import { asOwner } from '../session/restricted.ts'
 import { executed } from '../session/statements/execute-arguments.ts'
 import { textOid, unknownOid } from '../types/oids.ts'
-import type { Type, Value } from '../types/type.ts'
+import type { Value } from '../types/type.ts'
 import { initialAcl } from './access/grants.ts'
 import { requireRelationOwner } from './access/privileges.ts'
 import {
@@ -45,6 +44,7 @@ import { refuseWritingView } from './definition-rules.ts'
 import { insertRow, writerFor } from './index/indexes.ts'
 import { requireUnused } from './relation-in-use.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
+import { batchSink } from './stored-batches.ts'
 import { columnType, stripped } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
@@ -287,21 +287,21 @@ export function fill(
   return table.relkind === 'm' ? asOwner(session, table.owner, write) : write()
 }
 
-/** A sink, with the types of the columns that it takes as stored bytes, by position. */
-type CopyingSink = RowSink & { readonly copied?: readonly (Type | undefined)[] }
+/** A sink that may also take batches, given the registers of their columns. */
+type TableSink = RowSink & { readonly batches?: ((rows: Batch, outputs: readonly number[]) => Steps) | undefined }
 
-function rowsInto(session: DdlContext, table: RelationDescriptor): CopyingSink {
+function rowsInto(session: DdlContext, table: RelationDescriptor): TableSink {
   const { writer, x } = writerFor(session, table)
-  const columns = copiedColumns(writer)
   const sink: RowSink = (row) => {
     const key = writer.keyOf(x, row)
     if (!writer.appendable) return relay(session, x, insertRow(writer, x, row, key, undefined))
     if (!writer.append(x, row, key)) writer.put(x, row, key)
     return undefined
   }
-  return Object.assign(sink, {
-    copied: writer.options.access.types.map((type, i) => (columns.has(i + 1) ? type : undefined)),
-  })
+  const write = batchSink(session, x, writer, sink)
+  const batches: TableSink['batches'] =
+    write && ((rows, outputs) => write(new RenamedBatch(rows, outputs, writer.options.registers)))
+  return Object.assign(sink, { batches })
 }
 
 /** @param openSink is called once the query has its locks and its snapshot */
@@ -309,7 +309,7 @@ function* runQuery(
   session: DdlContext,
   query: Query,
   { text, parameters, values }: Omit<Source, 'node'>,
-  openSink: () => CopyingSink,
+  openSink: () => TableSink,
 ): Generator<Step, number, void> {
   parameters.values = values
   const plan = makePlan(session.bindContext(text, parameters), query, session.tables, session.tableRows)
@@ -327,11 +327,14 @@ function* runQuery(
   session.systemRows.refresh()
   for (const reset of plan.resets) reset(x)
   const { operator } = plan
-  const columns = plan.outputs.map((slot, i) => ({ slot, takes: (type: Type) => type.oid === sink.copied?.[i]?.oid }))
-  const source =
-    operator.hasBatches && sink.copied?.some(Boolean) && !plan.builder.hasEffects
-      ? new ResultRows(operator, columns)
-      : operator
+  /** Stays undefined if the rows come one by one, as they do from a worker thread. */
+  let batch: Batch | undefined
+  const nextBatch = (): Step => {
+    const step = operator.nextBatch(x)
+    batch = step === ROW ? operator.batch : undefined
+    return step
+  }
+  const source = operator.hasBatches && sink.batches && !plan.builder.hasEffects ? { next: nextBatch } : operator
   const movable = plan.isMovable ? Object.assign(new MovableRun(x, plan, false), { source }) : undefined
   x.readsAllRows = true
   operator.open(x)
@@ -351,9 +354,9 @@ function* runQuery(
       yield step
       continue
     }
-    const writing = sink(plan.outputs.map((o) => x.r[o]))
+    const writing = batch === undefined ? sink(plan.outputs.map((o) => x.r[o])) : sink.batches!(batch, plan.outputs)
     if (writing !== undefined) yield* writing
-    rows++
+    rows += batch?.count ?? 1
     if (session.sliceSpent) yield YIELD
   }
   yield* runChecks(x)

@@ -1,7 +1,7 @@
 /** Waiting for a promise, a cursor or other steps inside a statement. */
 
 import { ROW, type Step, WAIT } from '../../base/index.ts'
-import type { EngineCursor } from '../../storage/index.ts'
+import type { ColumnsRead, EngineCursor } from '../../storage/index.ts'
 import type { Execution } from './execution.ts'
 import type { Writing } from './modify/row-writer.ts'
 
@@ -32,9 +32,10 @@ export function* nextBatch(
   cursor: EngineCursor,
   limit?: number,
   acceptsColumns = false,
+  columns?: ColumnsRead,
 ): Writing<boolean> {
   for (;;) {
-    const step = cursor.next(limit, acceptsColumns)
+    const step = cursor.next(limit, acceptsColumns, columns)
     if (step !== WAIT) return step === ROW
     x.blocker = cursor
     yield WAIT

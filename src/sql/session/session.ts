@@ -300,7 +300,7 @@ export class Session implements SqlSession, CommandContext {
   defaultOf(table: TableAccess, column: number): Eval | undefined {
     const builder = this.planBuilder(this.bindContext('', new ParameterTypes([], false)))
     const { scope } = standaloneWriter(builder, table.descriptor)
-    return compileDefault(scope, table, column)
+    return compileDefault(scope, table, column)?.eval
   }
   compileWriter(x: Execution, table: number, replicated?: number): RowWriter {
     const builder = this.planBuilder({ ...this.bindContext('', new ParameterTypes([], false)), replicated })

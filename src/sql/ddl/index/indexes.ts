@@ -1,8 +1,7 @@
 /** Indexes: CREATE INDEX, and the filling of a new index from the rows that are there. */
 
-import { DbError, type Step, since, YIELD } from '../../../base/index.ts'
+import { DbError, type Step, type Steps, since, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
-import type { EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { share } from '../../../transaction/index.ts'
 import { foldingCollation } from '../../bind/collation.ts'
@@ -27,11 +26,11 @@ import {
 } from '../../execute/constraints/exclusion.ts'
 import { Execution, patiently, suspended } from '../../execute/execution.ts'
 import { LargeValueReader, readFoundRow } from '../../execute/large-values.ts'
+import { hasVectors } from '../../execute/modify/batch-entries.ts'
 import { EntryWriter, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import { copiedColumns } from '../../execute/modify/write-inputs.ts'
 import { Progress } from '../../execute/progress.ts'
-import { AssemblingCursor, anyOutOfLine } from '../../execute/scan/assembling-cursor.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import { type IndexAccess, rowSpan, storageSpan, type TableAccess } from '../../execute/tables.ts'
 import { castBetween, defaultOperatorClass, operatorClassByOid, operatorClassNamed } from '../../functions/registry.ts'
@@ -61,6 +60,7 @@ import {
 import { missingOperatorClass, typesWithoutBtree } from '../definition-rules.ts'
 import { requireUnused } from '../relation-in-use.ts'
 import { checkParameters, optionsOf } from '../storage-parameters.ts'
+import { batchSink, forEachBatch, forEachVectors } from '../stored-batches.ts'
 import { stripped } from '../table/columns.ts'
 import { saved } from '../table/constraints.ts'
 import { refuseVirtualKeys } from '../table/generated-columns.ts'
@@ -288,7 +288,8 @@ export function* forEachRow(
     columns.flatMap((c) => (c.dropped || only?.includes(c.number) === false ? [] : c.number)),
     copied,
   )
-  yield* forEachBatch(session, cursor, largeValues, function* ({ count, slabs, slab, keyStart, keyEnd, valueStart }) {
+  const scan = { access, cursor, largeValues, only }
+  yield* forEachBatch(session, scan, function* ({ count, slabs, slab, keyStart, keyEnd, valueStart }) {
     for (let i = 0; i < count; i++) {
       const values: Value[] = columns.map(() => null)
       decoder.read(values, slabs[slab[i]], valueStart[i])
@@ -310,24 +311,6 @@ export function* forEachRow(
     }
     return (enough -= count) > 0
   })
-}
-
-/** Visits a cursor's batches, with their large values inside, until `visit` returns false. Closes the cursor. */
-function* forEachBatch(
-  session: DdlContext,
-  cursor: EngineCursor,
-  largeValues: LargeValueReader,
-  visit: (batch: EntryBatch) => Generator<Step, boolean, void>,
-): Generator<Step, void, void> {
-  try {
-    while (yield* nextBatch(session, cursor, undefined, true)) {
-      if (!(cursor instanceof AssemblingCursor) && anyOutOfLine(cursor.batch))
-        cursor = new AssemblingCursor(cursor, largeValues, session)
-      else if (!(yield* visit(cursor.batch))) return
-    }
-  } finally {
-    cursor.close()
-  }
 }
 
 /** A writer of the table as this transaction sees it, with an execution to run it in. */
@@ -415,10 +398,18 @@ function* fillEntries(
       only,
       false,
     )
-    if (!index.needsRegisters && (unordered === undefined || terms !== undefined)) {
-      const source = { x, access, writer, index }
-      yield* forEachBatch(session, cursor, largeValues, (batch) => entries.addBatch(batch, source, progress))
-    } else yield* forEachRow(session, access, addRow, cursor, undefined, only, largeValues)
+    const [scan, source] = [
+      { access, cursor, largeValues, only },
+      { x, access, writer, index },
+    ]
+    if (unordered === undefined && hasVectors(index))
+      yield* forEachVectors(session, x, writer, scan, (rows, stored, first) => {
+        progress.done += rows.count
+        return entries.addVectors(rows, stored, first, source)
+      })
+    else if (terms !== undefined && !index.needsRegisters)
+      yield* forEachBatch(session, scan, (batch) => entries.addTermBatch(batch, source, progress))
+    else yield* forEachRow(session, access, addRow, cursor, undefined, only, largeValues)
     const repeated = yield* entries.write(progress)
     if (repeated !== undefined)
       yield* duplicated(session, writer, x, compiled.access, writer.rowKey(repeated, 0, repeated.length), snapshot)
@@ -547,25 +538,30 @@ function* copyRows(
   const write = (values: Value[]) => {
     for (const c of required) if (values[c.number - 1] === null) throw containsNull(session.catalog, next, c.name)
     const key = writer.keyOf(x, values)
-    progress.done++
     // The new storage is ours alone: rows in key order need no look-ups.
     if (writer.appendable && writer.append(x, values, key)) return x.tx.overlay.backlog && catchUp()
     return relay(session, x, insertRow(writer, x, values, key, primary?.descriptor.name))
   }
   progress.enter('seq scanning heap')
   try {
-    const readsAll = columns.some((n) => n === 0 || before.columns[n - 1]?.virtual)
-    const copied = readsAll ? undefined : copiedColumns(writer).difference(new Set(columns))
-    yield* forEachRow(
-      session,
-      old,
-      (_key, row) => write(convert(row)),
-      undefined,
-      undefined,
-      undefined,
-      undefined,
-      copied,
-    )
+    const sink = convert === unchangedRows.convert ? batchSink(session, x, writer, write) : undefined
+    const cursor = x.tx.cursor(rowSpan(before), { latest: 'locked' })
+    if (sink === undefined) {
+      const readsAll = columns.some((n) => n === 0 || before.columns[n - 1]?.virtual)
+      const copied = readsAll ? undefined : copiedColumns(writer).difference(new Set(columns))
+      const each = (_key: Uint8Array, row: Value[]): Steps | undefined => {
+        const values = convert(row)
+        progress.done++
+        return write(values)
+      }
+      yield* forEachRow(session, old, each, cursor, undefined, undefined, undefined, copied)
+    } else {
+      const largeValues = new LargeValueReader(x.tx, session, old, 'latest', undefined, false)
+      yield* forEachVectors(session, x, writer, { access: old, cursor, largeValues }, (rows) => {
+        progress.done += rows.count
+        return sink(rows)
+      })
+    }
     yield* runChecks(x)
   } finally {
     progress.end()

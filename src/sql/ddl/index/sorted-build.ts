@@ -1,7 +1,7 @@
 /** Fills a new index from an external sort of its entries, which also finds the duplicates of a unique one. */
 
 import { END, knobs, type MemoryAccount, probe, ROW, type Steps, sameBytes, WAIT, YIELD } from '../../../base/index.ts'
-import { type ByteWriter, copyOf, ValueSlice } from '../../../encoding/index.ts'
+import { type ByteWriter, copyOf } from '../../../encoding/index.ts'
 import {
   type EntryBatch,
   ExternalSorter,
@@ -18,12 +18,14 @@ import {
 import { requireKeyLength } from '../../../transaction/index.ts'
 import { awaited } from '../../execute/awaited.ts'
 import type { Execution } from '../../execute/execution.ts'
+import { BatchEntries, boxing } from '../../execute/modify/batch-entries.ts'
+import { unlessFailing } from '../../execute/modify/batch-writer.ts'
 import type { EntrySink, TermSink, TermWriter } from '../../execute/modify/index-writer.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
-import { StoredKeys, takesSlices } from '../../execute/modify/stored-keys.ts'
 import type { Progress } from '../../execute/progress.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { TableAccess } from '../../execute/tables.ts'
+import type { Batch } from '../../execute/vector/batch.ts'
 import type { DdlContext } from '../../session/contexts.ts'
 import type { Value } from '../../types/type.ts'
 import { looseEntries, PostingLists } from './posting-lists.ts'
@@ -36,11 +38,6 @@ interface Source {
   readonly index: CompiledIndex
 }
 
-const columnsOf = ({ access: { info } }: CompiledIndex): number[] => [
-  ...info.columns.map(({ column }) => column),
-  ...info.include,
-]
-
 export class SortedBuild implements EntrySink {
   /** Whether the entries are posting lists. Final after `write`. */
   hasLists = false
@@ -51,8 +48,6 @@ export class SortedBuild implements EntrySink {
   readonly #terms: TermWriter | undefined
   readonly #mayList: boolean
   #sink: TermSink | undefined
-  /** Null if the index's keys have to be computed from values. */
-  #storedKeys: StoredKeys | null | undefined
   #decoder: RowDecoder | undefined
   #hasUniqueKeys = false
   #isAdopted = false
@@ -76,13 +71,12 @@ export class SortedBuild implements EntrySink {
     this.#sorter.addWords(key.slab, key.length, value, valueStart, valueEnd, unique)
   }
 
-  /** Adds the entries of a batch of rows to an index on plain columns, without copying the rows' keys. */
-  *addBatch(batch: EntryBatch, source: Source, progress: Progress): Steps<boolean> {
+  /** Adds the terms of a batch of rows to an index on plain columns, without copying the rows' keys. */
+  *addTermBatch(batch: EntryBatch, source: Source, progress: Progress): Steps<boolean> {
     for (let from = 0; from < batch.count;) {
       // A row may have thousands of terms.
-      const to = this.#terms === undefined ? batch.count : Math.min(batch.count, from + 64)
-      if (this.#terms === undefined) this.#addEntries(batch, source)
-      else this.#addTermsOf(batch, from, to, source)
+      const to = Math.min(batch.count, from + 64)
+      this.#addTermsOf(batch, from, to, source)
       progress.done += to - from
       from = to
       const waiting = this.catchUp()
@@ -110,7 +104,7 @@ export class SortedBuild implements EntrySink {
 
   #addTermsOf(batch: EntryBatch, from: number, to: number, { x, access, index }: Source): void {
     const { slabs, keyStart, keyEnd, valueStart } = batch
-    const decoder = (this.#decoder ??= RowDecoder.byPosition(access, columnsOf(index)))
+    const decoder = (this.#decoder ??= RowDecoder.byPosition(access, index.inputs))
     const values: Value[] = new Array(access.types.length).fill(null)
     for (let i = from; i < to; i++) {
       const slab = slabs[batch.slab[i]]
@@ -135,61 +129,28 @@ export class SortedBuild implements EntrySink {
     }
   }
 
-  #addEntries(batch: EntryBatch, source: Source): void {
-    const { access, writer, index } = source
-    if (this.#storedKeys === undefined)
-      this.#storedKeys = (index.access.info.include.length === 0 && StoredKeys.of(access, index)) || null
-    const from = this.#storedKeys === null ? 0 : this.#copyEntries(batch, this.#storedKeys, writer.entryKey)
-    if (from < batch.count) this.#computeEntries(batch, from, source)
-  }
-
-  /** Returns the first row that has to be decoded, if only to report that its key is too long. */
-  #copyEntries(batch: EntryBatch, keys: StoredKeys, key: ByteWriter): number {
-    const { slabs, keyStart, keyEnd, valueStart, count } = batch
-    for (let i = 0; i < count; i++) {
-      const slab = slabs[batch.slab[i]]
-      if (!keys.accepts(slab, valueStart[i])) return i
-      const unique = keys.write(batch, i, key)
-      if (key.length > maxKeyBytes) return i
-      this.add(key, slab, keyStart[i] + 4, keyEnd[i], unique)
-    }
-    return count
-  }
-
-  #computeEntries(batch: EntryBatch, from: number, { x, access, writer, index }: Source): void {
-    const { slabs, keyStart, keyEnd, valueStart } = batch
-    const { info, codec } = index.access
-    const { current, positions } = access
-    const columns = columnsOf(index)
-    const decoder = (this.#decoder ??= RowDecoder.byPosition(access, columns))
-    const isPassedOn = (column: number): boolean =>
-      takesSlices(access.types[column - 1]) &&
-      info.columns.every((one, at) => one.column !== column || takesSlices(codec.columns[at].type))
-    const slices = columns.map((column) => (isPassedOn(column) ? new ValueSlice() : undefined))
-    const values: Value[] = new Array(access.types.length).fill(null)
-    for (let i = from; i < batch.count; i++) {
-      const slab = slabs[batch.slab[i]]
-      const { bytes, view } = slab
-      const start = valueStart[i]
-      if (slab.columns !== undefined || view.getUint16(start) !== current.id) decoder.read(values, slab, start)
-      else
-        for (let at = 0; at < columns.length; at++) {
-          const column = columns[at]
-          const slice = slices[at]
-          if (slice === undefined) values[column - 1] = access.read(column, bytes, view, start)
-          else {
-            slice.bytes = bytes
-            slice.words = slab
-            values[column - 1] = current.locate(positions[column - 1], view, start, slice) ? slice : null
-          }
-        }
-      const unique = writer.writeEntryKey(x, index, values, bytes, keyStart[i], keyEnd[i])
-      if (info.include.length === 0) this.add(writer.entryKey, slab, keyStart[i] + 4, keyEnd[i], unique)
-      else {
-        const value = writer.entryValue(index, values, bytes, keyStart[i], keyEnd[i])
-        this.add(writer.entryKey, value.slab, 0, value.length, unique)
+  /** Adds the entries of a batch to an ordered index. Row i is stored entry `first` + i. Returns as `catchUp` does. */
+  addVectors(rows: Batch, stored: EntryBatch, first: number, { x, writer, index }: Source): Steps | undefined {
+    const { slabs, keyStart, keyEnd } = stored
+    const entries = unlessFailing(() => new BatchEntries(x, writer, index, rows))
+    const hasIncluded = index.access.info.include.length > 0
+    const key = writer.entryKey
+    for (let row = 0, i = first; row < rows.count; row++, i++) {
+      const slab = slabs[stored.slab[i]]
+      let unique = entries?.write(row, slab.bytes, keyStart[i], keyEnd[i], key)
+      let values: Value[] | undefined
+      // The row writer raises the row's error.
+      if (unique === undefined || (unique >= 0 && key.length > maxKeyBytes)) {
+        values = boxing(writer, rows, index.inputs)(row)
+        unique = writer.writeEntryKey(x, index, values, slab.bytes, keyStart[i], keyEnd[i])
       }
+      if (unique < 0) continue
+      if (hasIncluded) {
+        const value = writer.entryValue(index, values ?? entries!.included(row), slab.bytes, keyStart[i], keyEnd[i])
+        this.add(key, value.slab, 0, value.length, unique)
+      } else this.add(key, slab, keyStart[i] + 4, keyEnd[i], unique)
     }
+    return this.catchUp()
   }
 
   /** Returns the steps to take before more entries are added, if there are any. */

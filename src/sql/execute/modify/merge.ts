@@ -7,7 +7,12 @@ import { DbError, ROW } from '../../../base/index.ts'
 import { forNoKeyUpdate, forUpdate, rerunStatement } from '../../../transaction/index.ts'
 import { type Eval, type Execution, type NodeDescription, patiently } from '../execution.ts'
 import { relationOf } from '../scan/scan.ts'
-import { resultIfSettled } from '../settled.ts'
+import { resultIfSettled, settled } from '../settled.ts'
+import { evaluate, trueRows } from '../vector/evaluate.ts'
+import type { Expression } from '../vector/term.ts'
+import { takeIntegers } from '../vector/vector.ts'
+import type { BatchPlan } from './batch-input.ts'
+import type { BatchWrite } from './batch-writer.ts'
 import { type JoinRecheck, lockFound, type Recheck, savedRow } from './lock-rows.ts'
 import { changeOf, Modify, type ModifyOptions, type RowRule, requireRules, type WriteOptions } from './modify.ts'
 import { latest, newest } from './row-locks.ts'
@@ -15,7 +20,7 @@ import type { Writing } from './row-writer.ts'
 
 export interface MergeAction {
   readonly matched: boolean
-  readonly condition: Eval | undefined
+  readonly condition: Expression | undefined
   /** Undefined for DO NOTHING. */
   readonly event: 'insert' | 'update' | 'delete' | undefined
   readonly columns: readonly number[]
@@ -36,7 +41,38 @@ export interface MergeOptions extends WriteOptions {
 
 const actionNames = { insert: 'INSERT', update: 'UPDATE', delete: 'DELETE' }
 
+const doNothing: BatchWrite = () => settled(false)
+
 export class Merge extends Modify<MergeOptions> {
+  override batchPlan(x: Execution): BatchPlan | undefined {
+    const { actions, key, returning, triggers } = this.options
+    const plans = actions.map(({ writer }): BatchPlan | undefined => (writer ? writer.batchPlan(x) : () => doNothing))
+    const isPure = actions.every(({ condition, found }) => found === undefined && (!condition || condition.term))
+    if (!isPure || (returning ?? triggers) !== undefined || plans.includes(undefined)) return undefined
+    return (batch) => {
+      const { count, arena } = batch
+      const isUnmatched = batch.column(key).nullFlags(arena)
+      // By row: its clause or -1, and its position among that clause's rows.
+      const [clauses, places] = [arena.integers().fill(-1, 0, count), arena.integers()]
+      const writes = actions.map(({ matched, condition }, clause) => {
+        let rows = arena.integers()
+        let size = 0
+        for (let i = 0; i < count; i++) if (clauses[i] < 0 && matched === (isUnmatched[i] === 0)) rows[size++] = i
+        if (size > 0 && condition !== undefined) {
+          const passed = arena.integers()
+          size = trueRows(evaluate(x, batch.select(rows, size), condition), passed, arena)
+          rows = takeIntegers(rows, passed, size, arena)
+        }
+        for (let i = 0; i < size; i++) {
+          clauses[rows[i]] = clause
+          places[rows[i]] = i
+        }
+        return size === 0 ? doNothing : plans[clause]!(batch.select(rows, size))
+      })
+      return (row) => (clauses[row] < 0 ? settled(false) : writes[clauses[row]](places[row]))
+    }
+  }
+
   write(x: Execution): Writing<boolean> {
     return this.#merge(x, x.r[this.options.key] ?? null, this.options.recheck)
   }
@@ -45,7 +81,7 @@ export class Merge extends Modify<MergeOptions> {
     const { actions, writer, action, presence } = this.options
     for (const { matched, condition, found, event, writer: operator } of actions) {
       if (matched !== (key !== null)) continue
-      if (condition !== undefined && (yield* patiently(x, condition)) !== true) continue
+      if (condition !== undefined && (yield* patiently(x, condition.eval)) !== true) continue
       if (operator === undefined) return false
       if (found !== undefined) yield* requireRules(x, found)
       if (key !== null && writer.wrote(x, key, 'updated'))
@@ -97,7 +133,7 @@ export class ViewMerge extends Modify<ViewMergeOptions> {
     const isMatched = (yield* patiently(x, this.options.isMatched)) === true
     for (const { matched, condition, event, writer } of actions) {
       if (matched !== isMatched) continue
-      if (condition !== undefined && (yield* patiently(x, condition)) !== true) continue
+      if (condition !== undefined && (yield* patiently(x, condition.eval)) !== true) continue
       if (writer === undefined) return false
       if (action !== undefined) x.r[action] = actionNames[event!]
       return yield* writer.write(x)

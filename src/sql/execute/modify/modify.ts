@@ -1,11 +1,12 @@
 /**
  * INSERT, UPDATE and DELETE. Each input row is written by a generator that may wait for locks; the operator hands its
- * steps on. With RETURNING each written row comes out, else the rows are only counted.
+ * steps on. With RETURNING each written row comes out, else the rows are only counted. An input that has batches goes to the
+ * batch writer (batch-writer.ts), unless a trigger, a volatile function or the client could see each row on its way.
  *
  * Not here: locking the rows that were found (lock-rows.ts).
  */
 
-import { DbError, END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, ROW, type Step, thread, WAIT, YIELD } from '../../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { failingRow } from '../constraints/disclosure.ts'
@@ -19,8 +20,13 @@ import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
 import { resultIfSettled, settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
+import { BareBatch, RenamedBatch } from '../vector/batch.ts'
+import { evaluate as evaluateBatch } from '../vector/evaluate.ts'
+import type { Expression } from '../vector/term.ts'
 import { foundXmin, ownXmax, type VersionRegisters, writtenXmin } from '../version-columns.ts'
-import { DeleteRuns } from './delete-run.ts'
+import { BatchInput, type BatchPlan, rowKeys } from './batch-input.ts'
+import { batchUpsert } from './batch-upsert.ts'
+import { batchDeletion, batchInsertion, batchUpdate } from './batch-writer.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
@@ -42,6 +48,8 @@ export interface ModifyOptions extends Partial<VersionRegisters> {
   readonly uses: ReadonlySet<number>
   /** The planner's estimate for an UPDATE or DELETE. */
   readonly expectedRows?: number
+  /** Whether an input without batches is long, and nobody can tell that it runs ahead of the writes. */
+  readonly mayCollect?: (() => boolean) | undefined
 }
 
 /** A test of a row by row-level security. */
@@ -66,6 +74,8 @@ export interface WriteOptions extends ModifyOptions {
   readonly tableoid: number | undefined
   /** Register for the row's key, likewise. */
   readonly rowKey: number | undefined
+  /** The `values` of an INSERT or UPDATE, for a batch. */
+  readonly expressions?: readonly (Expression | undefined)[] | undefined
 }
 
 /** What EXPLAIN shows of a change. */
@@ -87,6 +97,8 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   #returned = Number.POSITIVE_INFINITY
   /** The input; in a cluster, behind a Lookahead. */
   #rows: Operator
+  /** Set if this execution reads the input in batches. */
+  #batches: BatchInput | undefined
   /** Set if `write` has replaced the input's row. */
   protected restoreInput: (() => void) | undefined
 
@@ -128,6 +140,15 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     if (this.#rows === this.input && x.tx.isRemote() && this.lookUp !== undefined)
       this.#rows = new Lookahead(this.input, { kind: 'read', work: [this.lookUp] })
     this.#rows.open(x)
+    const hasBatches = this.input.hasBatches || this.options.mayCollect?.() === true
+    // The batch writer tries each lock at once, which takes a round trip in a cluster or on a worker thread.
+    const plan =
+      hasBatches && this.#rows === this.input && !x.tx.isRemote() && !thread.isWorker ? this.batchPlan(x) : undefined
+    this.#batches = plan && new BatchInput(this.input, this.options.uses, plan)
+  }
+  /** Returns undefined if this execution must compute and write its rows one by one. */
+  batchPlan(_x: Execution): BatchPlan | undefined {
+    return undefined
   }
   /** The read that a write without locks makes for each row, for dry runs. */
   protected get lookUp(): ((x: Execution) => Writing) | undefined {
@@ -149,40 +170,30 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     for (;;) {
       if (this.#hasRow) {
         this.#hasRow = false
-        this.#running = this.write(x)
+        this.#running = this.#batches?.write(x) ?? this.write(x)
       } else if (this.#running === undefined) {
         if ((this.#count & 255) === 255 && isBacklogged(x)) return WAIT
         this.restoreInput?.()
         this.restoreInput = undefined
-        const step = this.#rows.next(x)
+        const step = this.#batches?.next(x) ?? this.#rows.next(x)
         if (step === END) this.#finish(x)
         if (step !== ROW) return step
         // The row stays in the registers.
         this.#hasRow = (++this.#count & 255 & (x.pace - 1)) === 0 && x.spent
         if (this.#hasRow) return YIELD
-        this.#running = this.write(x)
+        this.#running = this.#batches?.write(x) ?? this.write(x)
       }
       const result = this.#running.next()
       if (!result.done) return result.value
       this.#running = undefined
       if (!result.value) continue
       x.affected++
-      if (returning === undefined) {
-        const count = x.tx.lockCount <= knobs.explicitRowLocks || this.#rows !== this.input ? 0 : this.writeRun(x)
-        x.affected += count
-        if (count > 0 && isBacklogged(x)) return WAIT
-        if (count > 0 && x.spent) return YIELD
-        continue
-      }
+      if (returning === undefined) continue
       // A statement that read ahead of these rows would change the order of AFTER triggers.
       if (this.options.triggers?.hasAfter) x.tableCalls++
       this.#returned = 0
       return this.#answer(x, returning)
     }
-  }
-  /** Writes some of the input's next rows at once, in a large statement without RETURNING. Returns their count. */
-  protected writeRun(_x: Execution): number {
-    return 0
   }
   #answer(x: Execution, returning: readonly Computation[]): Step {
     for (; this.#returned < returning.length; this.#returned++) {
@@ -193,7 +204,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   }
   close(x: Execution): void {
     this.#running?.return(false)
-    this.#running = undefined
+    this.#running = this.#batches = undefined
     this.#rows.close(x)
   }
   /** Makes the row in the target's registers OLD or NEW. */
@@ -225,6 +236,13 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
 
 /** What writes rows of a table, and looks after its foreign keys. */
 abstract class Write<Options extends WriteOptions> extends Modify<Options> {
+  /** Whether the values have no effects, and only the table's writer looks at the rows. */
+  protected get isUnobserved(): boolean {
+    const { returning, triggers, keeper, moves, checks, policies, expressions } = this.options
+    const isPure = expressions?.every((one) => one === undefined || one.term !== undefined)
+    return isPure === true && !moves && (returning ?? triggers ?? keeper ?? checks ?? policies) === undefined
+  }
+
   /** The row as it is written must be one that the views show. */
   protected *checkViews(x: Execution, values: readonly Value[]): Writing {
     const { writer } = this.options
@@ -349,7 +367,9 @@ export interface ConflictAction {
   readonly update: boolean
   readonly columns: readonly number[]
   readonly values: readonly Eval[]
-  readonly where: Eval | undefined
+  /** The same, for a batch. */
+  readonly expressions: readonly Expression[]
+  readonly where: Expression | undefined
   /** Registers of EXCLUDED's columns. */
   readonly excluded: readonly number[]
   /** What policies ask of the row that is there, and of what becomes of it. */
@@ -364,6 +384,19 @@ export class Insert extends Write<InsertOptions> {
     return function* (x) {
       const row = yield* evaluate(x, values)
       yield* writer.findConflict(x, row, writer.keyOf(x, row), undefined)
+    }
+  }
+
+  override batchPlan(x: Execution): BatchPlan | undefined {
+    const { writer, expressions, conflict, replacing, bulk } = this.options
+    if (!this.isUnobserved || replacing !== undefined) return undefined
+    const prepare = conflict === undefined ? batchInsertion(x, writer, bulk) : batchUpsert(x, this.options)
+    if (prepare === undefined) return undefined
+    const registers = writer.options.registers.filter((_, i) => expressions![i] !== undefined)
+    return (batch) => {
+      const vectors = expressions!.flatMap((one) => (one === undefined ? [] : evaluateBatch(x, batch, one)))
+      const write = prepare(new BareBatch(batch.count, batch.arena, x.r).with(registers, vectors))
+      return bulk && conflict === undefined ? (row) => (writer.claimTail(x) === WAIT ? undefined : write(row)) : write
     }
   }
 
@@ -416,7 +449,7 @@ export class Insert extends Write<InsertOptions> {
     this.showAt(x, proposed, key)
     show(x, excluded, proposed)
     try {
-      for (const test of [where, ...[...found, ...policies].map((rule) => rule.test)])
+      for (const test of [where?.eval, ...[...found, ...policies].map((rule) => rule.test)])
         if (test !== undefined && (yield* patiently(x, test)) !== true) return undefined
       const values = [...proposed]
       for (const [i, value] of (yield* evaluate(x, assigned)).entries()) values[columns[i] - 1] = value
@@ -448,7 +481,7 @@ export class Insert extends Write<InsertOptions> {
     this.showAt(x, before, key)
     this.noteVersion(x, 'old')
     show(x, conflict.excluded, proposed)
-    if (conflict.where !== undefined && (yield* patiently(x, conflict.where)) !== true) return false
+    if (conflict.where !== undefined && (yield* patiently(x, conflict.where.eval)) !== true) return false
     if (conflict.found !== undefined) yield* this.checkPolicies(x, before, conflict.found)
     let values: Value[] | undefined = [...before]
     const written = yield* evaluate(x, conflict.values)
@@ -509,6 +542,19 @@ export class Update extends Write<ChangeOptions> {
     return onlyRowLock(this.options, forNoKeyUpdate, this.options.columns)
   }
 
+  override batchPlan(x: Execution): BatchPlan | undefined {
+    const { writer, writerOf, expressions, columns, rowRegisters, key } = this.options
+    const prepare = this.isUnobserved && batchUpdate(x, writer, writerOf, columns)
+    if (!prepare) return undefined
+    const { registers } = writer.options
+    const assigned = columns.map((n) => registers[n - 1])
+    return (batch) => {
+      const vectors = expressions!.map((one) => evaluateBatch(x, batch, one!))
+      const before = new RenamedBatch(batch, rowRegisters, registers)
+      return prepare(rowKeys(this.input, batch, key), before, before.with(assigned, vectors))
+    }
+  }
+
   /** @param decided the locked row as BEFORE triggers have left it, where they have run already */
   *write(x: Execution, decided?: Value[]): Writing<boolean> {
     const {
@@ -566,9 +612,6 @@ function lockAsFound(input: Operator, mode: number): void {
 }
 
 export class Delete extends Write<ChangeOptions> {
-  /** Of the current execution. Null if its rows are deleted one by one. */
-  #runs: DeleteRuns | null | undefined
-
   constructor(input: Operator, options: ChangeOptions) {
     super(input, options)
     lockAsFound(input, forUpdate)
@@ -578,11 +621,6 @@ export class Delete extends Write<ChangeOptions> {
     return onlyRowLock(this.options, forUpdate)
   }
 
-  override open(x: Execution): void {
-    this.#runs = undefined
-    super.open(x)
-  }
-
   /** Whether a function, a trigger, a foreign key or the client may have acted on a row's lock. Call after the last row. */
   reliesOnLocks(x: Execution): boolean {
     const { writer, triggers, keeper, returning } = this.options
@@ -590,11 +628,12 @@ export class Delete extends Write<ChangeOptions> {
     return referencesToRows(x.session.catalog, writer.options.access.descriptor).length > 0
   }
 
-  protected override writeRun(x: Execution): number {
-    const { writer, triggers, keeper, moves } = this.options
-    if (this.#runs === undefined)
-      this.#runs = (!(triggers ?? keeper ?? moves) && DeleteRuns.of(x, this.input, writer)) || null
-    return this.#runs?.next(x) ?? 0
+  override batchPlan(x: Execution): BatchPlan | undefined {
+    const { writer, writerOf, rowRegisters, key } = this.options
+    const prepare = this.isUnobserved && batchDeletion(x, writer, writerOf)
+    if (!prepare) return undefined
+    return (batch) =>
+      prepare(rowKeys(this.input, batch, key), new RenamedBatch(batch, rowRegisters, writer.options.registers))
   }
 
   /** Begins when it is called (../settled.ts). Most rows need no generator. */

@@ -18,6 +18,7 @@ import type { TableAccess } from '../tables.ts'
 import { stampFor } from '../version-columns.ts'
 import { latest } from './row-locks.ts'
 import type { Writing } from './row-writer.ts'
+import type { TupleVectors } from './vector-encoding.ts'
 
 /** The format that a table method's rows have. Those that leave the cluster keep format 1. */
 export type RowFormat = 1 | 2
@@ -57,24 +58,37 @@ export class RowEncoder {
 
   /** Encodes a row. After its tuple is written, call `putMoved`. @param kept values that stay where they are */
   encode(x: Execution, values: readonly Value[], keyLength: number, kept?: LargeValues): void {
-    const { current, descriptor, tableLayout } = this.#access
+    const { current, descriptor } = this.#access
     const columns = descriptor.layouts[current.id]
     const packed = this.#packed
-    const row = this.#row
-    const { usesFormat2 } = this
     for (let i = 0; i < columns.length; i++) packed[i] = kept?.has(columns[i]) ? null : values[columns[i] - 1]
-    row.reset()
-    current.write(packed, row, usesFormat2)
+    this.#row.reset()
+    current.write(packed, this.#row, this.usesFormat2)
+    this.#finish(x, keyLength, kept)
+  }
+
+  /** As `encode`, for a row of a batch. */
+  encodeVectors(x: Execution, tuples: TupleVectors, row: number, keyLength: number): void {
+    this.#row.reset()
+    tuples.write(row, this.#row)
+    this.#finish(x, keyLength, undefined)
+  }
+
+  /** Adds the stamp, and moves long values out of the tuple. */
+  #finish(x: Execution, keyLength: number, kept: LargeValues | undefined): void {
+    const row = this.#row
     const stamp = stampFor(x, this.#access)
     if (stamp !== 0) row.u32(stamp)
     this.bytes = row.buffer
     this.length = row.length
     if (this.#moved.size > 0) this.#moved.clear()
     if (row.length <= knobs.maxInlineValueBytes && kept === undefined) return
+    const { current, descriptor, tableLayout } = this.#access
+    const { usesFormat2 } = this
     const replacements = new Map<number, OutOfLine>()
     // Rows that a method orders or drops by a column of its own are read by that method alone.
     const moves = usesFormat2 && descriptor.relkind === 'r' && tableLayout === undefined && keyLength + 3 <= maxKeyBytes
-    for (const [position, number] of columns.entries()) {
+    for (const [position, number] of descriptor.layouts[current.id].entries()) {
       if (current.kinds[position] !== 'bytes') continue
       const start = columnStart(current, row.buffer, 0, current.offsets[position])
       const end = columnStart(current, row.buffer, 0, current.offsets[position] + 1)
@@ -89,8 +103,12 @@ export class RowEncoder {
     this.length = this.bytes.length
   }
 
+  get hasMoved(): boolean {
+    return this.#moved.size > 0
+  }
+
   putMoved(x: Execution, key: Uint8Array): void {
-    if (this.#moved.size > 0) for (const [slot, bytes] of this.#moved) x.tx.put(valueKey(key, slot), bytes)
+    if (this.hasMoved) for (const [slot, bytes] of this.#moved) x.tx.put(valueKey(key, slot), bytes)
   }
 
   /**

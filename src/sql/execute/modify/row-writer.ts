@@ -1,11 +1,11 @@
 /**
- * Writing rows of one table: keys, uniqueness, constraints and index entries.
+ * Writes single rows of one table: keys, uniqueness, constraints and index entries.
  *
  * Its methods are generators that yield WAIT when a lock or a block must be waited for, with `x.blocker` set. A key is
  * locked before it is looked up, and looked up in its newest version: so two inserts of one key meet at the lock. A row that
  * is there already is in the way only if nobody is about to take it away: who changes it is waited for, who refers to it not.
  */
-import { DbError, END, ROW, type Step, sameBytes, storageOfKey, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, ROW, type Step, sameBytes, storageOfKey, WAIT } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import {
@@ -22,76 +22,27 @@ import type { Value } from '../../types/type.ts'
 import { checkLater } from '../constraints/deferred-unique.ts'
 import { failingRow } from '../constraints/disclosure.ts'
 import { describeKey, duplicateKey } from '../constraints/duplicate-key.ts'
-import {
-  type CompiledExclusion,
-  deleteExcluded,
-  excludedValues,
-  findExcluding,
-  putExcluded,
-  updateExcluded,
-} from '../constraints/exclusion.ts'
+import { deleteExcluded, excludedValues, findExcluding, putExcluded, updateExcluded } from '../constraints/exclusion.ts'
 import { lockParentsEarly } from '../constraints/foreign-keys.ts'
 import { findRepeatedRow, type RepeatedRow } from '../constraints/staged-keys.ts'
-import type { TableTriggers } from '../constraints/triggers.ts'
 import { type Execution, patiently } from '../execution.ts'
 import { suffixStart, writeIncluded } from '../included-columns.ts'
-import type { RowEval } from '../journal.ts'
 import { foundHasLargeValues, mayHaveLargeValues, readFoundRow } from '../large-values.ts'
 import type { RowDecoder } from '../scan/decoder.ts'
 import { settled } from '../settled.ts'
 import { isDry, requireRealRun } from '../speculation.ts'
-import type { IndexAccess, TableAccess } from '../tables.ts'
+import type { IndexAccess } from '../tables.ts'
 import { RowRecorder } from './change-recorder.ts'
 import type { IndexWriter } from './index-writer.ts'
 import { markMoved } from './moved-rows.ts'
 import { type LargeValues, RowEncoder, type RowFormat } from './row-encoder.ts'
 import { latest, latestEntry, lock, newest } from './row-locks.ts'
-import { assignsAny, type Inputs, isUnconstrained, unchanged } from './write-inputs.ts'
+import { assignsAny, isUnconstrained, unchanged } from './write-inputs.ts'
+import type { CompiledIndex, WriterOptions } from './writer-options.ts'
+
+export type { CompiledIndex, WriterOptions }
 
 export type Writing<T = void> = Generator<Step, T, void>
-
-export interface CompiledIndex {
-  readonly access: IndexAccess
-  /** One per key column; undefined for plain columns. */
-  readonly exprs: readonly (RowEval | undefined)[]
-  /** The expressions as error details show them. */
-  readonly text: (column: number) => string
-  readonly predicate: RowEval | undefined
-  readonly needsRegisters: boolean
-  readonly inputs: Inputs
-  /** An expression or the predicate may be suspended, the first time that it is asked about a row. */
-  readonly suspends: boolean
-}
-
-export interface CompiledCheck {
-  /** It is the NOT NULL of a virtual column, whose name it has. */
-  readonly isNotNull?: boolean
-  readonly name: string
-  readonly test: RowEval
-}
-
-export interface WriterOptions {
-  readonly access: TableAccess
-  /** Register of each column by attribute number − 1, for checks, generated columns and index expressions. */
-  readonly registers: readonly number[]
-  /** Register of `tableoid`, if an expression reads it. */
-  readonly tableoid?: number
-  readonly indexes: readonly CompiledIndex[]
-  readonly unordered: readonly IndexWriter[]
-  readonly exclusions: readonly CompiledExclusion[]
-  readonly checks: readonly CompiledCheck[]
-  /** The rows are a publisher's, and may predate a NOT VALID constraint. */
-  readonly isReplica?: boolean
-  /** The table is published, and the rows are no copies of its own: each change gets a change record. */
-  readonly isRecorded?: boolean
-  /** Set if row security lets a write without locks change only some existing rows: the columns outside the key that decide. */
-  readonly policyColumns?: readonly number[] | undefined
-  /** Generated columns by attribute number. */
-  readonly generated: readonly { readonly column: number; readonly value: RowEval; readonly inputs: Inputs }[]
-  readonly triggers: TableTriggers | undefined
-  /** Of a partition: whether a row belongs in it. */
-  readonly belongs: ((x: Execution, values: readonly Value[]) => boolean) | undefined
-}
 
 /** A row's entry in an index. */
 export interface IndexEntry {
@@ -161,6 +112,16 @@ export class RowWriter {
   /** Whether nothing shows the order in which rows are deleted, and `delete` waits for no other transaction. */
   get deletesInAnyOrder(): boolean {
     return this.deletesByKey && !this.#deletionWaits && this.options.triggers === undefined
+  }
+
+  /** Whether the batch writer may stand in for this one, as far as the table's method, triggers and indexes decide. */
+  get takesBatches(): boolean {
+    const { indexes, unordered, exclusions, triggers } = this.options
+    const isPlain = ({ access, inputs, suspends }: CompiledIndex): boolean =>
+      access.info.build === undefined && !suspends && inputs.every((n) => n > 0)
+    const all = [...indexes, ...unordered.map(({ index }) => index)]
+    if (!knobs.batchExecution || !this.deletesByKey || !this.locks) return false
+    return triggers === undefined && exclusions.length === 0 && all.every(isPlain)
   }
 
   /** Rows are locked before they are changed. */
@@ -470,7 +431,7 @@ export class RowWriter {
     if (isRecorded) this.#recorder!.add(x, undefined, values)
     row.putMoved(x, key)
     this.#putEntries(x, values, key, true)
-    if (x.tx.overlay.spilled && !x.shared.has(this)) this.#checkStagedLater(x)
+    this.noteAppended(x)
     return true
   }
 
@@ -478,7 +439,9 @@ export class RowWriter {
   onRepeatedRow = (x: Execution, { values }: RepeatedRow): DbError =>
     this.duplicate(x, values, this.options.access.primary)
 
-  #checkStagedLater(x: Execution): void {
+  /** Staged keys are compared with each other at the statement's end. */
+  noteAppended(x: Execution): void {
+    if (!x.tx.overlay.spilled || x.shared.has(this)) return
     const { access } = this.options
     const errorOf = this.onRepeatedRow
     x.shared.set(this, true)

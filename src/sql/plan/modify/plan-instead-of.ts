@@ -9,7 +9,7 @@ import type { Eval } from '../../execute/execution.ts'
 import { InsteadOf } from '../../execute/modify/instead-of.ts'
 import { ViewMerge } from '../../execute/modify/merge.ts'
 import type { Expr, Modify } from '../../query.ts'
-import { compile } from '../expressions/compile.ts'
+import { type Compiled, compile } from '../expressions/compile.ts'
 import { Rel, setRel } from '../joins/rel.ts'
 import { type Planned, planFrom } from '../plan-query.ts'
 import type { PlanScope } from '../scope.ts'
@@ -25,11 +25,12 @@ export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDe
     )
   const from = planFrom(scope)
   const uses = new Set<number>()
-  const on = (e: Expr): Eval => {
+  const used = (e: Expr): Compiled => {
     const c = compile(scope, e)
     for (const u of c.uses) uses.add(u)
-    return c.eval
+    return c
   }
+  const on = (e: Expr): Eval => used(e).eval
   const columns = view.columns.map((c): Expr => {
     const { number: column, type, typmod } = c
     return { kind: 'var', up: 0, entry: modify.target, column, type, typmod }
@@ -51,7 +52,7 @@ export function planInsteadOf(scope: PlanScope, modify: Modify, view: RelationDe
     const condition = conditionOf(scope.query, clause)
     return {
       matched: clause.matched,
-      condition: condition && on(condition),
+      condition: condition && used(condition),
       columns: clause.columns,
       own: clause.command === 'nothing' ? undefined : changeOf(clause.command, clause.columns, clause.values),
     }

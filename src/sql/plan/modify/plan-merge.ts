@@ -6,12 +6,12 @@
 import { booleanType } from '../../bind/expression.ts'
 import { isPresent, rowKey, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { conjunction } from '../../bind/view-target.ts'
-import type { Eval } from '../../execute/execution.ts'
 import { refreshOnly } from '../../execute/modify/lock-rows.ts'
 import { Merge, type MergeAction } from '../../execute/modify/merge.ts'
 import { type ChangeOptions, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import type { RowWriter } from '../../execute/modify/row-writer.ts'
 import type { TableAccess } from '../../execute/tables.ts'
+import type { Expression } from '../../execute/vector/term.ts'
 import type { Expr, FromNode, MergeClause, Modify, Query } from '../../query.ts'
 import { compile } from '../expressions/compile.ts'
 import { type Member, membersOf, ownColumns } from '../paths/members.ts'
@@ -61,10 +61,10 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
   const rowRegisters = access.descriptor.columns.map((c) => scope.register(modify.target, c.number))
   const from = planFrom(scope)
   const uses = new Set([key, ...rowRegisters])
-  const on = (e: Expr): Eval => {
+  const on = (e: Expr): Expression => {
     const c = compile(scope, e)
     for (const u of c.uses) uses.add(u)
-    return c.eval
+    return c
   }
   const partitioned = access.descriptor.partitioning !== undefined
   const members = membersOf(scope, modify.target)
@@ -104,7 +104,8 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
   const restarting = recheckOf(scope, modify.target, access)
   const recheck = join === undefined ? restarting : refreshOnly(restarting)
   const actionOf = (clause: MergeClause): MergeAction => {
-    const values = clause.values.map(on)
+    const expressions = clause.values.map(on)
+    const values = expressions.map((one) => one.eval)
     const { columns, command } = clause
     const condition = conditionOf(scope.query, clause)
     const { descriptor } = access
@@ -124,7 +125,14 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
       const own = writerInto(table)
       return { ...common, writer: own, triggers: own.options.triggers, policies, tableoid }
     }
-    const change = (table: TableAccess): ChangeOptions => ({ ...into(table), key, recheck, columns, values })
+    const change = (table: TableAccess): ChangeOptions => ({
+      ...into(table),
+      key,
+      recheck,
+      columns,
+      values,
+      expressions,
+    })
     const changeMember = ({ access: table, numbers }: Member): ChangeOptions => {
       if (numbers === undefined) return change(table)
       const row = numbers.map((n) => scope.register(modify.target, n))
@@ -133,15 +141,17 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     }
     const insertInto: InsertInto = (table, cells) =>
       new Insert(from.operator, { ...into(table), values: cells, conflict: undefined, bulk: false })
-    const given = new Map(clause.columns.map((c, i) => [c, values[i]]))
-    const insert = () =>
-      access.descriptor.columns.map((c) => given.get(c.number) ?? compileDefault(scope, access, c.number))
+    const given = new Map(clause.columns.map((c, i) => [c, expressions[i]]))
+    const insert = (): MergeAction['writer'] => {
+      const row = descriptor.columns.map((c) => given.get(c.number) ?? compileDefault(scope, access, c.number))
+      const values = row.map((one) => one?.eval)
+      return partitioned
+        ? partitionInsert(scope, access, from.operator, { values, uses, returning: undefined, insertInto })
+        : new Insert(from.operator, { ...into(access), values, expressions: row, conflict: undefined, bulk: false })
+    }
     const operator = (): MergeAction['writer'] => {
       if (command === 'nothing') return undefined
-      if (command === 'insert')
-        return partitioned
-          ? partitionInsert(scope, access, from.operator, { values: insert(), uses, returning: undefined, insertInto })
-          : insertInto(access, insert())
+      if (command === 'insert') return insert()
       if (members !== undefined)
         return memberChange(scope, access, members, from.operator, command, change(access), changeMember)
       return command === 'update'

@@ -14,21 +14,23 @@ import { isPublished } from '../../catalog/publications.ts'
 import type { WriterOf } from '../../execute/constraints/foreign-keys.ts'
 import { closeTransitions } from '../../execute/constraints/transition-tables.ts'
 import { keeperFromBelow } from '../../execute/constraints/triggers.ts'
-import type { Eval, Execution } from '../../execute/execution.ts'
-import { oncePerRow, type RowEval } from '../../execute/journal.ts'
+import type { Execution } from '../../execute/execution.ts'
+import { oncePerRow } from '../../execute/journal.ts'
 import type { Recheck } from '../../execute/modify/lock-rows.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import { partitionTest } from '../../execute/modify/partition-router.ts'
 import type { RowCopy, RowVersions } from '../../execute/modify/row-versions.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
+import type { CompiledCheck } from '../../execute/modify/writer-options.ts'
 import type { Computation } from '../../execute/operators/basic.ts'
 import { BatchedScan } from '../../execute/scan/batched-scan.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
+import { registerExpression } from '../../execute/vector/term.ts'
 import { type VersionRegisters, xmaxColumn, xminColumn } from '../../execute/version-columns.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
 import { generatesUniqueValues } from '../cluster-planning.ts'
-import { compile, typeOf } from '../expressions/compile.ts'
+import { type Compiled, compile, typeOf } from '../expressions/compile.ts'
 import { exprText } from '../expressions/expr-text.ts'
 import { indexPlanners } from '../index-planner.ts'
 import { condition, Rel, setRel } from '../joins/rel.ts'
@@ -61,24 +63,25 @@ export function planModify(scope: PlanScope): Planned {
 export function makeWriter(scope: PlanScope, entry: number, access: TableAccess): RowWriter {
   const { descriptor } = access
   const registers = descriptor.columns.map((c) => scope.register(entry, c.number))
-  let suspending = 0
-  const on = (e: Expr): RowEval => {
-    const c = compile(scope, retarget(e, entry))
-    if (c.suspends) suspending++
-    return oncePerRow(c)
+  const on = (e: Expr): Compiled => compile(scope, retarget(e, entry))
+  const check = (name: string, e: Expr): CompiledCheck => {
+    const expression = on(e)
+    return { name, test: oncePerRow(expression), expression }
   }
   const compiled = (index: IndexAccess): CompiledIndex => {
-    const before = suspending
     const exprs = index.info.columns.map((c) => (c.column > 0 ? undefined : on(c.expr!)))
     const predicate = index.info.predicate === undefined ? undefined : on(index.info.predicate)
+    const computed = [...exprs, predicate].filter((one) => one !== undefined)
+    const columns = index.info.columns.map(({ column }, i) => exprs[i] ?? registerExpression(registers[column - 1]))
     return {
       access: index,
-      exprs,
+      exprs: exprs.map((one) => one && oncePerRow(one)),
       text: (i) => exprText(scope, retarget(index.info.columns[i].expr!, entry), true),
-      predicate,
-      needsRegisters: predicate !== undefined || exprs.some((e) => e !== undefined),
+      predicate: predicate && oncePerRow(predicate),
+      vectors: computed.every(({ term }) => term !== undefined) ? { columns, predicate } : undefined,
+      needsRegisters: computed.length > 0,
       inputs: indexInputs(index.info),
-      suspends: suspending > before,
+      suspends: computed.some(({ suspends }) => suspends),
     }
   }
   const isReplica = scope.builder.context.replicated !== undefined
@@ -93,16 +96,16 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const checks = [
     ...descriptor.columns
       .filter((c) => c.virtual && (isReplica ? c.notNull : rejectsNull(c)))
-      .map((c) => ({ name: c.name, isNotNull: true, test: on(isNotNull(c)) })),
+      .map((c) => ({ ...check(c.name, isNotNull(c)), isNotNull: true })),
     ...descriptor.constraints
       .filter((c) => c.type === 'c' && !c.notEnforced && (c.validated || !isReplica))
-      .map((c) => ({ name: c.name, test: on(c.check!) })),
+      .map((c) => check(c.name, c.check!)),
   ]
   const generated = descriptor.columns
     .filter((c) => !c.dropped && c.generated !== undefined)
     .map((c) => ({
       column: c.number,
-      value: c.virtual ? () => null : on(converted(scope, c.generated!, c.type, c.typmod)),
+      value: c.virtual ? () => null : oncePerRow(on(converted(scope, c.generated!, c.type, c.typmod))),
       inputs: inputsOf(c.generated!),
     }))
   const triggers = compileTriggers(scope.builder, descriptor)
@@ -248,10 +251,10 @@ export function addReturnedUses(
 }
 
 /** The value of a column an INSERT does not mention. */
-export function compileDefault(scope: PlanScope, access: TableAccess, column: number): Eval | undefined {
+export function compileDefault(scope: PlanScope, access: TableAccess, column: number): Compiled | undefined {
   const c = access.descriptor.columns[column - 1]
   if (c.dropped || c.generated !== undefined) return undefined
-  return compile(scope, converted(scope, defaultOf(scope.builder.context, c), c.type, c.typmod)).eval
+  return compile(scope, converted(scope, defaultOf(scope.builder.context, c), c.type, c.typmod))
 }
 
 function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Planned {
@@ -261,13 +264,14 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const input = hasSrf ? planSets(scope, from.operator, exprs) : from.operator
   setRel(scope, modify.target, new Rel(scope, modify.target, -1))
   const uses = new Set<number>()
-  const byColumn = new Map<number, Eval>()
+  const byColumn = new Map<number, Compiled>()
   targets.forEach((t, i) => {
     const c = compile(scope, t.expr)
     for (const u of c.uses) uses.add(u)
-    byColumn.set(modify.columns[i], c.eval)
+    byColumn.set(modify.columns[i], c)
   })
-  const values = access.descriptor.columns.map((c) => byColumn.get(c.number) ?? compileDefault(scope, access, c.number))
+  const row = access.descriptor.columns.map((c) => byColumn.get(c.number) ?? compileDefault(scope, access, c.number))
+  const values = row.map((one) => one?.eval)
   const of = writerOf(scope)
   if (modify.conflict?.action === 'update') prepareCascades(scope, of, modify.relation)
   const conflict = modify.conflict === undefined ? undefined : planConflict(scope, modify, access.descriptor)
@@ -281,7 +285,9 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const sourceOf = (column: number): Expr =>
     targets[modify.columns.indexOf(column)]?.expr ??
     defaultOf(scope.builder.context, access.descriptor.columns[column - 1])
-  const isBulk = knobs.bulkInsert && from.rows >= knobs.minBulkInsertRows
+  const { isOrderVisible } = scope.builder
+  const isLong = from.rows >= knobs.minBulkInsertRows
+  const isBulk = knobs.bulkInsert && isLong
   if (isBulk) probe('bulkInsert')
   const hasGeneratedKey = access.keyColumns.some((column) => generatesUniqueValues(scope, sourceOf(column)))
   const insertInto: InsertInto = (table, given) => {
@@ -301,6 +307,8 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       rowRegisters: writer.options.registers,
       uses,
       values: given,
+      expressions: given === values && isLong ? row : undefined,
+      mayCollect: isLong ? () => !isOrderVisible() : undefined,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,
@@ -333,12 +341,14 @@ function planConflict(scope: PlanScope, modify: Modify, table: RelationDescripto
   const c = modify.conflict!
   const entry = scope.entry(c.excluded)
   const excluded = entry.columns.map((_, i) => scope.register(c.excluded, i + 1))
+  const expressions = c.values.map((e) => compile(scope, e))
   return {
     indexes: c.indexes.length === 0 ? undefined : new Set(c.indexes),
     update: c.action === 'update',
     columns: c.columns,
-    values: c.values.map((e) => compile(scope, e).eval),
-    where: c.where === undefined ? undefined : compile(scope, c.where).eval,
+    values: expressions.map((one) => one.eval),
+    expressions,
+    where: c.where === undefined ? undefined : compile(scope, c.where),
     excluded,
     found: c.action === 'update' ? rowRules(scope, table, 'w', 'conflict') : undefined,
     policies: c.action === 'update' ? rowRules(scope, table, 'w') : undefined,
@@ -358,13 +368,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     scope.carried = { entry: modify.target, columns: carried }
   const from = planFrom(scope)
   const uses = new Set([key, ...registers])
-  let suspends = false
-  const values = query.targets.map((t) => {
-    const c = compile(scope, t.expr)
-    suspends ||= c.suspends === true
-    for (const u of c.uses) uses.add(u)
-    return c.eval
-  })
+  const expressions = query.targets.map((t) => compile(scope, t.expr))
+  for (const one of expressions) for (const u of one.uses) uses.add(u)
+  const values = expressions.map((one) => one.eval)
   const recheck = recheckOf(scope, modify.target, access)
   const of = writerOf(scope)
   const members = membersOf(scope, modify.target)
@@ -394,8 +400,9 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     recheck,
     columns,
     values,
+    expressions,
     expectedRows: from.rows,
-    isSelfContained: !suspends && !computations?.some((c) => c.suspends),
+    isSelfContained: ![...expressions, ...(computations ?? [])].some((c) => c.suspends),
   })
   const own = () => options(makeWriter(scope, modify.target, access))
   const { command } = query

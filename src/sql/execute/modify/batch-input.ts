@@ -1,0 +1,67 @@
+/** Reads the input of a writing statement in batches, and gives the batch writer (batch-writer.ts) one row after the other. */
+import { ROW, type Step } from '../../../base/index.ts'
+import { copyOf } from '../../../encoding/index.ts'
+import type { Execution, Operator } from '../execution.ts'
+import { BatchedScan } from '../scan/batched-scan.ts'
+import type { Batch } from '../vector/batch.ts'
+import { RowLoader } from '../vector/evaluate.ts'
+import { BatchReader } from '../vector/rows.ts'
+import { entryPosition } from '../vector/stored-batch.ts'
+import { type BatchWrite, type RowKeys, unlessFailing } from './batch-writer.ts'
+import type { Writing } from './row-writer.ts'
+
+/** Prepares the writing of one of the input's batches. It has no effects, and throws the error of any row. */
+export type BatchPlan = (batch: Batch) => BatchWrite
+
+/** Returns the keys of a batch's rows. A scan's are copied from its entries, one at a time. */
+export function rowKeys(input: Operator, batch: Batch, register: number): RowKeys {
+  if (!(input instanceof BatchedScan) || input.keyRegister() !== register) {
+    const keys = batch.column(register)
+    return (row) => keys.valueAt(row)
+  }
+  const positions = batch.column(entryPosition)
+  const { slabs, slab, keyStart, keyEnd } = input.entries
+  return (row) => {
+    const i: number = positions.valueAt(row)
+    return copyOf(slabs[slab[i]].bytes, keyStart[i], keyEnd[i])
+  }
+}
+
+export class BatchInput {
+  readonly #input: BatchReader
+  readonly #registers: readonly number[]
+  readonly #plan: BatchPlan
+  #batch: Batch | undefined
+  #write: BatchWrite | undefined
+  #loader: RowLoader | undefined
+  #row = 0
+
+  /**
+   * @param input is open. If it has no batches, its rows are collected
+   * @param uses the registers that the writers read
+   */
+  constructor(input: Operator, uses: ReadonlySet<number>, plan: BatchPlan) {
+    this.#input = new BatchReader(input, uses, () => false)
+    this.#registers = [...uses.intersection(input.produced())]
+    this.#plan = plan
+  }
+
+  /** Moves to the next row. */
+  next(x: Execution): Step {
+    if (this.#batch !== undefined && ++this.#row < this.#batch.count) return ROW
+    this.#batch = this.#write = this.#loader = undefined
+    const step = this.#input.nextBatch(x)
+    if (step !== ROW) return step
+    this.#batch = this.#input.batch
+    this.#row = 0
+    this.#write = unlessFailing(() => this.#plan(this.#batch!))
+    return ROW
+  }
+
+  /** Writes the row, or else puts it into the registers and returns undefined. */
+  write(x: Execution): Writing<boolean> | undefined {
+    const writing = this.#write?.(this.#row)
+    if (writing === undefined) (this.#loader ??= new RowLoader(this.#batch!, this.#registers)).load(x, this.#row)
+    return writing
+  }
+}

@@ -1,0 +1,263 @@
+/** The batch writer and index builds from vectors: they leave the row writer's bytes and errors, and decode almost nothing. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { END, knobs, setKnobs, WAIT } from '../../src/base/index.ts'
+import { RowWriter } from '../../src/sql/execute/modify/row-writer.ts'
+import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
+import { TextType } from '../../src/sql/types/string/text.ts'
+import { KeyTable } from '../../src/transaction/buffer/key-table.ts'
+import { storageEnd } from '../../src/transaction/index.ts'
+import { until } from '../wait.ts'
+import { reached, server } from './resources/server.ts'
+
+type Server = Awaited<ReturnType<typeof server>>
+
+const small = {
+  largeCommitBytes: 4096,
+  minSortedChangeBytes: 256,
+  explicitRowLocks: 16,
+  minBatchedRows: 0,
+  batchRowsScale: 0,
+  minBulkInsertRows: 2,
+}
+const pick = (values: string, type: string, step: number): string =>
+  `('{${values},NULL}'::${type}[])[g / ${step} % ${values.split(',').length + 1} + 1]`
+const table = (rows: number): string => `
+  create table t (id int, tag text, s int2, i int, b int8, d date, z timestamptz, v varchar(9), u uuid, n int, body text, primary key (id, tag));
+  insert into t select g, repeat('k', g / 50 % 3), ${pick('-32768,-1,0,32767', 'int2', 1)}, ${pick('-2147483648,-1,0,7,2147483647', 'int', 1)},
+    ${pick('-9223372036854775808,-1,9007199254740993,9223372036854775807', 'int8', 2)},
+    ${pick('-infinity,1999-12-31,2000-01-01,infinity', 'date', 3)}, ${pick('-infinity,1970-01-01Z,200000-01-01Z,infinity', 'timestamptz', 7)},
+    ${pick('"",a,ab,é😀', 'text', 5)}, md5(g::text)::uuid, nullif(g, g / 3 * 3), 'b' from generate_series(1, ${rows}) g`
+const indexes = `create index on t (s, i desc); create index on t (b desc nulls last, d nulls first); create index on t (z);
+  create index on t (v desc, tag); create unique index on t (u); create unique index on t (n);
+  create unique index on t (n, id) nulls not distinct; alter table t add unique (id) deferrable`
+
+/** Returns the live entries of the table and of each index, without their storage ids. */
+async function storedEntries({ admin, database: { store } }: Server): Promise<string[][]> {
+  const storages = await admin.rows(`select relfilenode from pg_class
+    where oid = 't'::regclass or oid in (select indexrelid from pg_index where indrelid = 't'::regclass and not indisprimary) order by relname`)
+  const all: string[][] = []
+  for (const [storage] of storages) {
+    const keys: string[] = []
+    const cursor = store.engine.cursor({ start: storageEnd(storage - 1), end: storageEnd(storage) }, store.visible)
+    for (let step = cursor.next(); step !== END; step = cursor.next()) {
+      if (step === WAIT) await cursor.ready()
+      const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, count } = cursor.batch
+      const hex = (i: number, start: number, end: number) =>
+        Buffer.from(slabs[slab[i]].bytes.subarray(start, end)).toString('hex')
+      for (let i = 0; step !== WAIT && i < count; i++)
+        keys.push(`${hex(i, keyStart[i] + 4, keyEnd[i])} ${hex(i, valueStart[i], valueEnd[i])}`)
+    }
+    cursor.close()
+    all.push(keys)
+  }
+  return all
+}
+
+/** Runs the steps with batches and without, and compares their counts, errors and stored bytes. Returns the outcomes. */
+async function compare(
+  s: Server,
+  steps: readonly (string | [sql: string, usesBatches: boolean])[],
+): Promise<unknown[]> {
+  const run = async (batchExecution: boolean) => {
+    setKnobs({ ...knobs, batchExecution })
+    const found: { outcome: unknown; stored: string[][] }[] = []
+    for (const step of steps) {
+      const [sql, usesBatches] = typeof step === 'string' ? [step, true] : step
+      let outcome: unknown
+      const batches = await reached('batchWrites', async () => {
+        outcome = await s.admin.query(sql).then(
+          (results) => [results].flat().map(({ rowCount, rows }) => (rows.length > 0 ? rows : rowCount)),
+          ({ code, message, detail }) => `${code} ${message} ${detail}`,
+        )
+      })
+      assert.equal(batches > 0, batchExecution && usesBatches, `${sql}: ${outcome}`)
+      found.push({ outcome, stored: await storedEntries(s) })
+    }
+    await s.admin.query('drop table t cascade')
+    return found
+  }
+  const [batched, single] = [await run(true), await run(false)]
+  for (const [i, step] of steps.entries()) assert.deepEqual(batched[i], single[i], String(step))
+  return batched.map(({ outcome }) => outcome)
+}
+
+const large = `(select string_agg(md5(g::text), '') from generate_series(1, 3000) g)`
+const failures = (outcomes: unknown[]): string[] =>
+  outcomes.flatMap((one) => (typeof one === 'string' ? one.slice(0, 5) : []))
+
+test('deletions and index builds leave the entries of the row writer', async () => {
+  await using s = await server(small)
+  const outcomes = await compare(s, [
+    `${table(1200)}; alter table t add extra int default 4; update t set i = i where id % 100 > 4; create index on t (extra)`,
+    [`update t set body = ${large} where id % 170 = 0`, false],
+    [indexes, false],
+    'delete from t where id % 3 = 0 and id < 700',
+    'begin; update t set i = 5, z = null where id % 9 = 1; savepoint s; delete from t; rollback to s; delete from t where id % 4 <> 2; commit',
+    'with gone as (delete from t where id < 300) delete from t where id < 600',
+    'delete from t',
+  ])
+  assert.deepEqual(failures(outcomes), [])
+})
+
+const wide = `create table t (id int primary key, k text not null, u int unique, m numeric, p numeric(12, 2), f float8, r float4, b bool, o oid,
+    big int8, at timestamptz, d date, j jsonb, a int[], e mood, c char(3), v varchar(5), body text, check (u <> -7));
+  create index on t (k desc, p) include (j); create index on t (lower(k), (100 / (id % 1000))) where id % 1000 > 0 and b;
+  create index on t (e, c, f); create index on t using gin (a); create index on t using hash (v)`
+const source = `create type mood as enum ('sad', 'ok');
+  create table source as select g id, 'K' || g % 50 || repeat('é', g % 90) k, nullif(g, g / 4 * 4) u,
+    ${pick('0,-0.5,NaN,1e30,Infinity,12345.678', 'numeric', 200)} m, (g * 10000.01 - 5e6)::numeric(12, 2) p,
+    ${pick('-0,1.5,Infinity,NaN', 'float8', 150)} f, ${pick('0.1,-3', 'float4', 1)} r, ${pick('t,f', 'bool', 1)} b,
+    ${pick('0,4294967295', 'oid', 1)} o, ${pick('-4294967297,-1,9007199254740991,9223372036854775807', 'int8', 170)} big,
+    ${pick('-infinity,1970-01-01Z,2030-01-01Z,infinity', 'timestamptz', 130)} at, ${pick('-infinity,1999-12-31,infinity', 'date', 140)} d,
+    ${pick('1.50,true,"[1]",null', 'jsonb', 160)} j, array[g % 3, g % 5] a, ${pick('sad,ok', 'mood', 1)} e, (g % 11)::char(3) c,
+    (g % 7)::varchar(5) v, case when g % 290 = 0 then ${large} else repeat('x', g % 300) end body
+  from generate_series(1, 900) g; analyze source`
+const columns = 'k, u, m, p, f, r, b, o, big, at, d, j, a, e, c, v, body'
+
+for (const [name, pace] of Object.entries({
+  'long batches': {},
+  'batches of two': { firstRowsPerClockCheck: 2, contendedSliceMicros: 0 },
+}))
+  test(`inserts, updates, upserts and merges leave the bytes and errors of the row writer, in ${name}`, async () => {
+    await using s = await server({ ...small, ...pace })
+    await s.admin.query(source)
+    const upsert = `insert into t select id + 500, ${columns.replace('u,', 'u + 500,')} from source`
+    const outcomes = await compare(s, [
+      `${wide}; insert into t select * from source where id % 2 = 0`,
+      'insert into t select * from source where id % 2 = 1 order by k, id',
+      `insert into t select id + 1000, ${columns} from source`,
+      `insert into t select 1000 + id % 800, ${columns.replace('u,', 'null,')} from source`,
+      `insert into t (id, k, u) select id + 1000, nullif(k, k || repeat('-', (id <> 600)::int)), case id when 500 then -7 end from source`,
+      `insert into t (id, k) select id + 1000, case when id <> 400 then k end || 1 / (500 - id) from source`,
+      `insert into t (id, k) select id + 1000, case id when 290 then body else k end from source`,
+      'update t set p = -p, b = not b, a = a || 9, j = to_jsonb(f), v = null where id % 3 > 0',
+      `update t set body = repeat(body, 100), m = m + 1, big = id::int8 * -4000000000 where id % 50 < 2`,
+      'update t set u = case when id % 9 = 0 then -id else u end, k = upper(k)',
+      'update t set u = case when id > 700 then 1 else u end',
+      'update t set k = case when id <> 333 then k end, f = 1 / (id - 334)',
+      "begin; alter table t drop r, add extra text default 'x'; alter table t add r float4; update t set r = id / 3.0; update t set extra = k; commit",
+      'update t set r = s.r, at = s.at from source s where s.u = t.id',
+      'update t set r = 7 from generate_series(1, 1200) g where t.id = g % 600',
+      `${upsert.replace('t select', `t (id, ${columns}) select`)} on conflict (id) do update set p = t.p + excluded.p, body = excluded.body, b = t.id % 2 = 0 where excluded.id % 5 > 0`,
+      `insert into t (id, k, u) select id * 2, k, id from source on conflict do nothing`,
+      `insert into t (id, k) select id % 800, k from source on conflict (id) do update set k = 'twice'`,
+      `insert into t (id, k) select id + 5000 - id / 800 * 100, k from source on conflict (id) do update set k = 'twice'`,
+      `insert into t (id, k) select id, case when id <> 700 then k end from source on conflict (id) do update set f = 1`,
+      `merge into t using source s on t.id = s.id * 3 when matched and s.id % 4 = 0 then delete when matched and s.b then do nothing
+        when matched then update set p = s.p, k = t.k || 'm' when not matched and s.id % 7 > 0 then insert (id, k, a) values (s.id * 3, s.k, s.a)`,
+      `merge into t using source s on t.id = s.id % 800 when matched then update set f = 2`,
+      `delete from t using source s where t.id = s.id and s.v = '3'`,
+      'create table copy as select * from t; alter table copy add primary key (k, id); drop table t; alter table copy rename to t',
+      'alter table t drop constraint copy_pkey; alter table t add primary key (k)',
+    ])
+    const expected = '23505 23505 23514 23502 54000 23505 23502 21000 21000 23502 21000 23505'
+    assert.equal(failures(outcomes).join(' '), expected)
+  })
+
+test('batches queue the checks and actions of foreign keys', async () => {
+  await using s = await server(small)
+  const outcomes = await compare(s, [
+    `drop table if exists p; create table p (id int primary key, code text unique); insert into p select g, 'c' || g from generate_series(1, 200) g;
+      create table t (id int primary key, p int references p on delete cascade, code text references p (code) on update set null on delete set null);
+      insert into t select g, 1 + g % 200, 'c' || 1 + g % 150 from generate_series(1, 600) g`,
+    'insert into t select g, g - 600 from generate_series(601, 900) g',
+    'update t set p = p + 1',
+    'update t set p = 201 - p',
+    `update p set code = case when id % 2 = 0 then code else code || 'x' end`,
+    'delete from p where id % 3 = 0; select count(*)::int rows, count(code)::int codes from t',
+  ])
+  assert.deepEqual(failures(outcomes), ['23503', '23503'])
+  assert.equal((outcomes.at(-1) as { rows: number }[][])[1][0].rows, 402)
+})
+
+test('copies and updates pass unread text on without decoding it', async (t) => {
+  await using s = await server(small)
+  await s.admin.query(
+    `create table a (id int, n int, body text); insert into a select g, g, md5(g::text) from generate_series(1, 3000) g; analyze a`,
+  )
+  const decoded = t.mock.method(TextType.prototype, 'decode').mock
+  const encoded = t.mock.method(TextType.prototype, 'encode').mock
+  await s.admin.query(`create table b as select * from a; alter table b add primary key (id); create index on b (body);
+    update b set n = n + 1; insert into b select id + 3000, n, body from a;
+    insert into b select * from a on conflict (id) do update set n = b.n + excluded.n`)
+  assert.ok(decoded.callCount() + encoded.callCount() < 30, `${decoded.callCount()} and ${encoded.callCount()}`)
+  assert.equal(
+    await s.admin.one('select sum(n)::int from b where body = md5((1 + (id - 1) % 3000)::text)'),
+    3 * 4_501_500 + 3000,
+  )
+})
+
+test('a large DELETE and an index build decode few rows, and index changes are sorted from the start', async (t) => {
+  await using s = await server({ ...small, largeCommitBytes: 100_000 })
+  const rows = 8000
+  await s.admin.query(`${table(rows)}; analyze t`)
+  const computed = t.mock.method(RowWriter.prototype, 'writeEntryKey').mock
+  await s.admin.query('create index on t (z); create unique index on t (u)')
+  assert.equal(computed.callCount(), 0)
+  const decoded = t.mock.method(RowDecoder.prototype, 'decode').mock
+  const interned = t.mock.method(KeyTable.prototype, 'intern').mock
+  assert.equal((await s.admin.query('delete from t where id % 10 <> 0')).rowCount, 0.9 * rows)
+  assert.ok(decoded.callCount() < rows / 5, `${decoded.callCount()} rows were decoded`)
+  // The row and its lock.
+  assert.ok(interned.callCount() < 2 * 0.9 * rows + 200, `${interned.callCount()} insertions`)
+})
+
+test('a batch stops at a locked row, and sees what its holder has committed', async () => {
+  await using s = await server(small)
+  await s.admin.query(`${table(600)}; ${indexes}; update t set i = 1`)
+  const [holder, watcher] = [await s.connect(), await s.connect()]
+  await holder.query('begin; update t set i = 2 where id in (300, 400); update t set z = null where id = 500')
+  const deleting = s.admin.query('delete from t where i = 1')
+  await until(
+    'the wait',
+    60_000,
+    async () => (await watcher.one('select count(*)::int from pg_locks where not granted')) > 0,
+  )
+  assert.equal(await watcher.one('select min(id) from (select id from t for update skip locked) free'), 301)
+  await holder.query('commit')
+  assert.equal((await deleting).rowCount, 598)
+  assert.deepEqual(await watcher.rows('select id from t order by id'), [[300], [400]])
+  for (const keys of (await storedEntries(s)).slice(1)) assert.equal(keys.filter(Boolean).length, 2)
+})
+
+test('an update, an upsert and a merge wait in row order, and build on what the holder has committed', async () => {
+  await using s = await server(small)
+  const [holder, watcher] = [await s.connect(), await s.connect()]
+  const rows = 'generate_series(1, 600) g'
+  for (const sql of [
+    'update t set n = n + 1',
+    `insert into t select g, 1 from ${rows} on conflict (id) do update set n = t.n + 1`,
+    `merge into t using ${rows} on id = g when matched then update set n = n + 1`,
+  ]) {
+    await s.admin.query(
+      `create table t (id int primary key, n int); create index on t (n); insert into t select g, 0 from ${rows}; analyze t`,
+    )
+    await holder.query('begin; update t set n = 10 where id in (300, 301, 310)')
+    const batches = reached('batchWrites', () => s.admin.query(sql))
+    await until(
+      'the wait',
+      60_000,
+      async () => (await watcher.one('select count(*)::int from pg_locks where not granted')) > 0,
+    )
+    assert.equal(await watcher.one('select min(id) from (select id from t for update skip locked) free'), 302, sql)
+    await holder.query('commit')
+    assert.ok((await batches) > 0, sql)
+    assert.deepEqual(await watcher.rows('select n, count(*)::int from t where n >= 0 group by n order by n'), [
+      [1, 597],
+      [11, 3],
+    ])
+    assert.equal((await storedEntries(s))[1].length, 600)
+    await s.admin.query('drop table t')
+  }
+})
+
+test('a deletion heeds children and triggers', async () => {
+  await using s = await server(small)
+  await s.admin.query(`create table p (id int primary key); insert into p select generate_series(1, 300);
+    create table c (p int references p); insert into c values (200)`)
+  assert.equal(await s.admin.one('delete from p'), '23503')
+  await s.admin.query(`drop table c; create function keep() returns trigger language plpgsql as 'begin return nullif(old, row(200)::p); end';
+    create trigger keep before delete on p for each row execute function keep()`)
+  assert.equal((await s.admin.query('delete from p')).rowCount, 299)
+})

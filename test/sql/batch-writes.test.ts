@@ -117,7 +117,7 @@ const columns = 'k, u, m, p, f, r, b, o, big, at, d, j, a, e, c, v, body'
 
 for (const [name, pace] of Object.entries({
   'long batches': {},
-  'batches of two': { firstRowsPerClockCheck: 2, contendedSliceMicros: 0 },
+  'batches of two': { firstRowsPerClockCheck: 2, contendedSliceMicros: 0, minWriteBatchRows: 2 },
 }))
   test(`inserts, updates, upserts and merges leave the bytes and errors of the row writer, in ${name}`, async () => {
     await using s = await server({ ...small, ...pace })
@@ -186,6 +186,21 @@ test('copies and updates pass unread text on without decoding it', async (t) => 
     await s.admin.one('select sum(n)::int from b where body = md5((1 + (id - 1) % 3000)::text)'),
     3 * 4_501_500 + 3000,
   )
+})
+
+test('batches stay long where the writer checks the clock after each row', async () => {
+  await using s = await server({ contendedSliceMicros: 0 })
+  await s.admin.query(`create table t (id int primary key, n int, tags int[]); create index on t using gin (tags);
+    insert into t select g, 0, array[g] from generate_series(1, 5000) g; analyze t`)
+  for (const sql of [
+    'update t set n = 1',
+    'create table u as table t',
+    'alter table u add primary key (id)',
+    'create table v as select id, sum(n) from t group by id',
+  ]) {
+    const batches = await reached('batchWrites', () => s.admin.query(sql))
+    assert.ok(batches > 0 && batches < 5000 / 32, `${sql}: ${batches} batches`)
+  }
 })
 
 test('a large DELETE and an index build decode few rows, and index changes are sorted from the start', async (t) => {

@@ -1,13 +1,15 @@
 /** Batches of vectors for index builds, table rewrites and CREATE TABLE AS, which have no plan that reads or writes them. */
-import { type Steps, YIELD } from '../../base/index.ts'
+import { knobs, ROW, type Step, type Steps, YIELD } from '../../base/index.ts'
 import type { ColumnsRead, EngineCursor, EntryBatch } from '../../storage/index.ts'
 import { batchCapacity } from '../../transaction/index.ts'
 import { awaited, nextBatch } from '../execute/awaited.ts'
-import type { Execution } from '../execute/execution.ts'
+import type { Execution, NodeDescription, Operator } from '../execute/execution.ts'
 import type { LargeValueReader } from '../execute/large-values.ts'
 import { boxing } from '../execute/modify/batch-entries.ts'
+import { nextWriteBatch } from '../execute/modify/batch-input.ts'
 import { batchInsertion, unlessFailing } from '../execute/modify/batch-writer.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
+import { OneInput } from '../execute/operators/one-input.ts'
 import { AssemblingCursor, anyOutOfLine } from '../execute/scan/assembling-cursor.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import { Arena, ascending } from '../execute/vector/arena.ts'
@@ -49,7 +51,7 @@ export function* forEachBatch(
 export function* forEachVectors(
   session: DdlContext,
   x: Execution,
-  { options: { registers } }: RowWriter,
+  { options: { registers, batchRows } }: RowWriter,
   scan: StoredScan,
   visit: (rows: Batch, entries: EntryBatch, first: number) => Steps | undefined,
 ): Steps {
@@ -66,7 +68,7 @@ export function* forEachVectors(
   yield* forEachBatch(session, scan, function* (entries) {
     const source = { ...table, entries }
     for (let first = 0; first < entries.count;) {
-      const count = Math.min(x.pace, entries.count - first)
+      const count = Math.min(Math.max(x.pace, batchRows), entries.count - first)
       const steps = visit(new StoredBatch(source, ascending.subarray(first), count, arena, true), entries, first)
       if (steps !== undefined) yield* steps
       arena.release()
@@ -90,14 +92,36 @@ export function batchSink(
   const prepare = batchInsertion(x, writer, true, false)
   const columns = writer.options.access.descriptor.columns.flatMap((c) => (c.dropped ? [] : c.number))
   if (prepare === undefined) return undefined
+  // A row may have thousands of entries in an unordered index.
+  const stride = writer.options.unordered.length > 0 ? 1 : 32
   return function* (rows) {
     const write = unlessFailing(() => prepare(rows))
     for (let row = 0; row < rows.count; row++) {
+      if (row % stride === stride - 1 && session.sliceSpent) yield YIELD
       if (write?.(row) !== undefined) continue
       const steps = sink(boxing(writer, rows, columns)(row))
       if (steps !== undefined) yield* steps
     }
     const { backlog } = x.tx.overlay
     if (backlog !== undefined) yield* awaited(session, backlog)
+  }
+}
+
+/** Steps a query by batches where its driver calls `next`. If the query moves to a worker thread, `batch` stays undefined. */
+export class BatchSteps extends OneInput {
+  readonly #rows: number
+
+  /** @param pace of the query's plan */
+  constructor(query: Operator, pace: number) {
+    super(query)
+    this.#rows = Math.min(knobs.minWriteBatchRows, pace)
+  }
+  next(x: Execution): Step {
+    const step = nextWriteBatch(x, this.input, this.#rows)
+    this.batch = step === ROW ? this.input.batch : undefined
+    return step
+  }
+  describe(): NodeDescription {
+    return this.input.describe()
   }
 }

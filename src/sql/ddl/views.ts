@@ -44,7 +44,7 @@ import { refuseWritingView } from './definition-rules.ts'
 import { insertRow, writerFor } from './index/indexes.ts'
 import { requireUnused } from './relation-in-use.ts'
 import { checkParameters, optionsOf } from './storage-parameters.ts'
-import { batchSink } from './stored-batches.ts'
+import { BatchSteps, batchSink } from './stored-batches.ts'
 import { columnType, stripped } from './table/columns.ts'
 import { saved } from './table/constraints.ts'
 import { replacedStoragesOf } from './table/older-snapshots.ts'
@@ -327,15 +327,10 @@ function* runQuery(
   session.systemRows.refresh()
   for (const reset of plan.resets) reset(x)
   const { operator } = plan
-  /** Stays undefined if the rows come one by one, as they do from a worker thread. */
-  let batch: Batch | undefined
-  const nextBatch = (): Step => {
-    const step = operator.nextBatch(x)
-    batch = step === ROW ? operator.batch : undefined
-    return step
-  }
-  const source = operator.hasBatches && sink.batches && !plan.builder.hasEffects ? { next: nextBatch } : operator
-  const movable = plan.isMovable ? Object.assign(new MovableRun(x, plan, false), { source }) : undefined
+  const takesBatches = operator.hasBatches && sink.batches !== undefined && !plan.builder.hasEffects
+  const batches = takesBatches ? new BatchSteps(operator, plan.builder.pace) : undefined
+  const source = batches ?? operator
+  const movable = plan.isMovable ? new MovableRun(x, { ...plan, operator: source }, false) : undefined
   x.readsAllRows = true
   operator.open(x)
   let rows = 0
@@ -354,6 +349,7 @@ function* runQuery(
       yield step
       continue
     }
+    const batch = batches?.batch
     const writing = batch === undefined ? sink(plan.outputs.map((o) => x.r[o])) : sink.batches!(batch, plan.outputs)
     if (writing !== undefined) yield* writing
     rows += batch?.count ?? 1

@@ -5,7 +5,7 @@ import type { Execution, Operator } from '../execution.ts'
 import { BatchedScan } from '../scan/batched-scan.ts'
 import type { Batch } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
-import { BatchReader } from '../vector/rows.ts'
+import { BatchReader, type BatchSource } from '../vector/rows.ts'
 import { entryPosition } from '../vector/stored-batch.ts'
 import { type BatchWrite, type RowKeys, unlessFailing } from './batch-writer.ts'
 import type { Writing } from './row-writer.ts'
@@ -27,10 +27,26 @@ export function rowKeys(input: Operator, batch: Batch, register: number): RowKey
   }
 }
 
+/**
+ * Reads a batch for a writer. The execution's pace follows the cost of writing a row, and would leave batches too short to repay
+ * their preparation. @param rows see `WriterOptions.batchRows`
+ */
+export function nextWriteBatch(x: Execution, source: BatchSource, rows: number): Step {
+  const { pace } = x
+  if (pace >= rows) return source.nextBatch(x)
+  x.pace = rows
+  try {
+    return source.nextBatch(x)
+  } finally {
+    x.pace = pace
+  }
+}
+
 export class BatchInput {
   readonly #input: BatchReader
   readonly #registers: readonly number[]
   readonly #plan: BatchPlan
+  readonly #batchRows: number
   #batch: Batch | undefined
   #write: BatchWrite | undefined
   #loader: RowLoader | undefined
@@ -40,17 +56,18 @@ export class BatchInput {
    * @param input is open. If it has no batches, its rows are collected
    * @param uses the registers that the writers read
    */
-  constructor(input: Operator, uses: ReadonlySet<number>, plan: BatchPlan) {
+  constructor(input: Operator, uses: ReadonlySet<number>, plan: BatchPlan, batchRows: number) {
     this.#input = new BatchReader(input, uses, () => false)
     this.#registers = [...uses.intersection(input.produced())]
     this.#plan = plan
+    this.#batchRows = batchRows
   }
 
   /** Moves to the next row. */
   next(x: Execution): Step {
     if (this.#batch !== undefined && ++this.#row < this.#batch.count) return ROW
     this.#batch = this.#write = this.#loader = undefined
-    const step = this.#input.nextBatch(x)
+    const step = nextWriteBatch(x, this.#input, this.#batchRows)
     if (step !== ROW) return step
     this.#batch = this.#input.batch
     this.#row = 0

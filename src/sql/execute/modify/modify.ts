@@ -144,7 +144,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     // The batch writer tries each lock at once, which takes a round trip in a cluster or on a worker thread.
     const plan =
       hasBatches && this.#rows === this.input && !x.tx.isRemote() && !thread.isWorker ? this.batchPlan(x) : undefined
-    this.#batches = plan && new BatchInput(this.input, this.options.uses, plan)
+    this.#batches = plan && new BatchInput(this.input, this.options.uses, plan, this.options.writer!.options.batchRows)
   }
   /** Returns undefined if this execution must compute and write its rows one by one. */
   batchPlan(_x: Execution): BatchPlan | undefined {

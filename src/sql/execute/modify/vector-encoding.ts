@@ -9,6 +9,7 @@ import {
   isShortNumeric,
   maxShortNumericBytes,
   type RowLayout,
+  type Words,
   writeFixed,
   writeShortNumeric,
 } from '../../../encoding/index.ts'
@@ -51,54 +52,71 @@ function writeInteger(view: DataView, at: number, width: number, value: number, 
   if (width === 8) view.setInt32(at + 4, value | 0)
 }
 
+/** How a tuple gets a column's values that are not NULL. */
+type Form = 'bytes' | 'integer' | 'double' | 'numeric' | 'boxed'
+
 export class TupleVectors {
   readonly #layout: RowLayout
-  readonly #types: readonly Type[]
   /** By position in the layout. */
+  readonly #types: readonly Type[]
   readonly #columns: readonly Cells[]
-  /** By position: whether a finite number is stored as a big-endian integer. */
-  readonly #isInteger: readonly boolean[]
+  readonly #forms: readonly Form[]
 
   /** @param columnOf returns the vector of an attribute number */
   constructor({ current, descriptor, types }: TableAccess, columnOf: (column: number) => Vector) {
     const numbers = descriptor.layouts[current.id]
     this.#layout = current
     this.#types = numbers.map((n) => types[n - 1])
-    this.#isInteger = current.kinds.map((kind) => !['bool', 'f32', 'f64', 'bytes'].includes(kind))
     this.#columns = this.#types.map((type, i) => {
       const isFixed = type.storage !== 'bytes'
       const isOwn = ({ oid }: Type): boolean => !isFixed && oid === type.oid
       return cellsOf(columnOf(numbers[i]), type, isFixed || type.oid === numericOid, isOwn)
     })
+    this.#forms = this.#columns.map(({ bytes, numbers }, i) => {
+      const kind = current.kinds[i]
+      if (bytes !== undefined) return 'bytes'
+      if (numbers === undefined || kind === 'bool' || kind === 'f32') return 'boxed'
+      return kind === 'bytes' ? 'numeric' : kind === 'f64' ? 'double' : 'integer'
+    })
   }
 
   /** Writes a row's tuple, in row format 2, into an empty writer. */
   write(row: number, out: ByteWriter): void {
-    const { id, kinds, offsets, bitmapEnd, endsStart, variableStart } = this.#layout
+    const { id, offsets, endsStart, variableStart } = this.#layout
     const columns = this.#columns
+    const forms = this.#forms
     out.reserve(variableStart + 4)
     let { slab } = out
-    for (let at = 2; at < Math.max(bitmapEnd, endsStart); at += 4) slab.view.setInt32(at, 0)
+    for (let at = 2; at < endsStart; at += 4) slab.view.setInt32(at, 0)
     slab.view.setUint16(0, id)
-    out.length = variableStart
+    let end = variableStart
     for (let i = 0; i < columns.length; i++) {
       const { source, places, numbers, bytes, nulls, width } = columns[i]
       const at = places[row]
-      let isNull = nulls !== undefined && nulls[at] !== 0
-      if (!isNull) {
-        if (bytes !== undefined) out.words(bytes.slabs[at], bytes.starts[at], bytes.ends[at])
-        else if (numbers !== undefined && this.#isInteger[i] && Number.isFinite(numbers[at]))
-          writeInteger(slab.view, offsets[i], width, numbers[at], 0)
-        else if (numbers !== undefined && kinds[i] === 'f64') slab.view.setFloat64(offsets[i], numbers[at])
-        else if (numbers !== undefined && width === 0 && isShortNumeric(numbers[at], source.scale)) {
-          out.reserve(maxShortNumericBytes)
-          out.length = writeShortNumeric(out.slab.view, out.length, numbers[at], source.scale)
-        } else isNull = this.#writeBoxed(i, at, out)
+      const form = forms[i]
+      let isNull = false
+      if (nulls !== undefined && nulls[at] !== 0) isNull = true
+      else if (form === 'bytes') {
+        const length = bytes!.ends[at] - bytes!.starts[at]
+        if (end + length > slab.bytes.length) slab = grown(out, end, length)
+        copyWords(bytes!.slabs[at], bytes!.starts[at], bytes!.ends[at], slab, end)
+        end += length
+      } else if (form === 'integer' && Number.isFinite(numbers![at]))
+        writeInteger(slab.view, offsets[i], width, numbers![at], 0)
+      else if (form === 'double') slab.view.setFloat64(offsets[i], numbers![at])
+      else if (form === 'numeric' && isShortNumeric(numbers![at], source.scale)) {
+        if (end + maxShortNumericBytes > slab.bytes.length) slab = grown(out, end, maxShortNumericBytes)
+        end = writeShortNumeric(slab.view, end, numbers![at], source.scale)
+      } else {
+        out.length = end
+        isNull = this.#writeBoxed(i, at, out)
+        end = out.length
+        slab = out.slab
       }
-      if (slab.bytes !== out.buffer) slab = out.slab
       if (isNull) slab.bytes[2 + (i >> 3)] |= 1 << (i & 7)
-      if (width === 0) slab.view.setInt32(endsStart + 4 * offsets[i], out.length - variableStart)
+      if (width === 0) slab.view.setInt32(endsStart + 4 * offsets[i], end - variableStart)
     }
+    out.length = end
   }
 
   /** Returns whether the value is NULL. */
@@ -110,6 +128,13 @@ export class TupleVectors {
     else writeFixed(out.buffer, this.#layout.offsets[position], type.storage, value)
     return false
   }
+}
+
+/** Returns the writer's memory, with space for `more` bytes after the first `used`. */
+function grown(out: ByteWriter, used: number, more: number): Words {
+  out.length = used
+  out.reserve(more)
+  return out.slab
 }
 
 /** Whether a key is the value's stored bytes, and for text a final zero. A collation or a subtype has keys of its own. */

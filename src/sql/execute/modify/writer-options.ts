@@ -43,6 +43,8 @@ export interface WriterOptions {
   readonly unordered: readonly IndexWriter[]
   readonly exclusions: readonly CompiledExclusion[]
   readonly checks: readonly CompiledCheck[]
+  /** The rows that a batch should have at least. Fewer if the statement's expressions are expensive. */
+  readonly batchRows: number
   /** The rows are a publisher's, and may predate a NOT VALID constraint. */
   readonly isReplica?: boolean
   /** The table is published, and the rows are no copies of its own: each change gets a change record. */

@@ -88,6 +88,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   const isWritten = ({ info }: IndexAccess): boolean => !isReplica || info.build !== 'queued'
   const indexes = access.indexes.filter(isWritten).map(compiled)
   const exclusions = access.exclusions.map((index) => compileExclusion(scope, descriptor, compiled(index)))
+  const batchRows = Math.min(knobs.minWriteBatchRows, scope.builder.pace)
   // A row may have thousands of entries, or is compared with many centroids.
   if (access.unordered.length > 0) scope.builder.slowDown(16)
   const unordered = access.unordered
@@ -123,6 +124,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     generated,
     triggers,
     belongs,
+    batchRows,
     isReplica,
     isRecorded: !scope.builder.copiesRows && isPublished(context.names.catalog, descriptor),
     policyColumns: policyColumns(scope, descriptor),

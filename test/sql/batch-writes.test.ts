@@ -171,6 +171,17 @@ test('batches queue the checks and actions of foreign keys', async () => {
   assert.equal((outcomes.at(-1) as { rows: number }[][])[1][0].rows, 402)
 })
 
+test('an insert does not read ahead of a CTE that writes, or of a sequence', async () => {
+  await using s = await server(small)
+  await s.admin.query(
+    'create table t (id int primary key); insert into t select generate_series(1, 12); analyze t; create sequence n',
+  )
+  assert.equal(await s.admin.one('with d as (delete from t returning id) insert into t select id + 1 from d'), '23505')
+  const numbered = `select nextval('n') n from generate_series(1, 500)`
+  assert.equal(await s.admin.one(`insert into t select 15 - n from (${numbered}) s`), '23505')
+  assert.equal(await s.admin.one('select last_value::int from n'), 3)
+})
+
 test('copies and updates pass unread text on without decoding it', async (t) => {
   await using s = await server(small)
   await s.admin.query(

@@ -310,7 +310,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       uses,
       values: given,
       expressions: given === values && isLong ? row : undefined,
-      mayCollect: isLong ? () => !isOrderVisible() : undefined,
+      mayCollect: isLong && !hasWritingCte(scope) ? () => !isOrderVisible() : undefined,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,
@@ -329,6 +329,11 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
           conflict,
         })
   return { operator, outputs, rows: from.rows }
+}
+
+/** Reading its rows ahead would write and lock ahead. */
+function hasWritingCte({ query, parent }: PlanScope): boolean {
+  return query.ctes.some((cte) => cte.query.modify !== undefined) || (parent !== undefined && hasWritingCte(parent))
 }
 
 function conflictDecoder({ builder }: PlanScope, modify: Modify, writer: RowWriter): RowDecoder | undefined {

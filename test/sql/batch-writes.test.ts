@@ -247,10 +247,11 @@ test('a batch stops at a locked row, and sees what its holder has committed', as
   for (const keys of (await storedEntries(s)).slice(1)) assert.equal(keys.filter(Boolean).length, 2)
 })
 
-test('an update, an upsert and a merge wait in row order, and build on what the holder has committed', async () => {
+test('an update, an upsert and a merge wait in row order, and build on what the holder has committed', async (t) => {
   await using s = await server(small)
   const [holder, watcher] = [await s.connect(), await s.connect()]
   const rows = 'generate_series(1, 600) g'
+  const single = t.mock.method(RowWriter.prototype, 'update').mock
   for (const sql of [
     'update t set n = n + 1',
     `insert into t select g, 1 from ${rows} on conflict (id) do update set n = t.n + 1`,
@@ -260,7 +261,8 @@ test('an update, an upsert and a merge wait in row order, and build on what the 
       `create table t (id int primary key, n int); create index on t (n); insert into t select g, 0 from ${rows}; analyze t`,
     )
     await holder.query('begin; update t set n = 10 where id in (300, 301, 310)')
-    const batches = reached('batchWrites', () => s.admin.query(sql))
+    single.resetCalls()
+    const writing = s.admin.query(sql)
     await until(
       'the wait',
       60_000,
@@ -268,7 +270,8 @@ test('an update, an upsert and a merge wait in row order, and build on what the 
     )
     assert.equal(await watcher.one('select min(id) from (select id from t for update skip locked) free'), 302, sql)
     await holder.query('commit')
-    assert.ok((await batches) > 0, sql)
+    await writing
+    assert.equal(single.callCount(), 3, `only the changed rows leave the batch: ${sql}`)
     assert.deepEqual(await watcher.rows('select n, count(*)::int from t where n >= 0 group by n order by n'), [
       [1, 597],
       [11, 3],

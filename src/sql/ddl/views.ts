@@ -330,7 +330,7 @@ function* runQuery(
   const takesBatches = operator.hasBatches && sink.batches !== undefined && !plan.builder.hasEffects
   const batches = takesBatches ? new BatchSteps(operator, plan.builder.pace) : undefined
   const source = batches ?? operator
-  const movable = plan.isMovable ? new MovableRun(x, { ...plan, operator: source }, false) : undefined
+  const movable = plan.isMovable ? Object.assign(new MovableRun(x, plan, false), { source }) : undefined
   x.readsAllRows = true
   operator.open(x)
   let rows = 0

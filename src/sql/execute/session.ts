@@ -16,7 +16,7 @@ import type { Currvals } from './currvals.ts'
 import type { Eval, Execution } from './execution.ts'
 import type { GeneratedValues } from './generated-values.ts'
 import type { RowWriter, Writing } from './modify/row-writer.ts'
-import type { MovableQuery, Mover, QueryStart } from './operators/movable.ts'
+import type { MovableQuery, MovableRun, Mover } from './operators/movable.ts'
 import type { Participating } from './participant.ts'
 import type { ReadRecorder } from './reads/read-recorder.ts'
 import type { Repeatability } from './repeatability.ts'
@@ -125,7 +125,7 @@ export interface ExecutionSession extends SystemSession, Participating {
    * Call when a query starts or first yields, if it has returned no row. Returns undefined if it has to stay on this thread.
    * @param isStatement it is a whole statement, which may start again at a newer snapshot
    */
-  moverFor(query: MovableQuery, start: QueryStart, isStatement: boolean): Mover | undefined
+  moverFor(query: MovableQuery, run: MovableRun, isStatement: boolean): Mover | undefined
   currvals: Currvals
   readonly effects: { drawsOf(sequence: RelationDescriptor): SequenceDraws }
   /** Records a read-only violation check: raises read_only_sql_transaction. */

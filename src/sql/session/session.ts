@@ -30,7 +30,7 @@ import { Currvals } from '../execute/currvals.ts'
 import type { Eval, Execution } from '../execute/execution.ts'
 import { GeneratedValues } from '../execute/generated-values.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
-import type { MovableQuery, Mover, QueryStart } from '../execute/operators/movable.ts'
+import type { MovableQuery, MovableRun, Mover } from '../execute/operators/movable.ts'
 import type { TransactionParticipant } from '../execute/participant.ts'
 import type { ReadRecorder } from '../execute/reads/read-recorder.ts'
 import type { Sequences } from '../execute/sequences.ts'
@@ -315,8 +315,8 @@ export class Session implements SqlSession, CommandContext {
     return deferred
   }
 
-  moverFor(query: MovableQuery, start: QueryStart, isStatement: boolean): Mover | undefined {
-    return this.options.recordsReads ? undefined : moverFor(this, query, start, isStatement)
+  moverFor(query: MovableQuery, run: MovableRun, isStatement: boolean): Mover | undefined {
+    return this.options.recordsReads ? undefined : moverFor(this, query, run, isStatement)
   }
 
   readonly procedures: RoutineRuntime

@@ -1,6 +1,7 @@
 /** Routines, DO blocks and the queries of writing statements move to a worker thread, and give the same results there. */
 import assert from 'node:assert/strict'
 import { after, type TestContext, test } from 'node:test'
+import { ValueSlice } from '../../../src/encoding/index.ts'
 import { Scheduler } from '../../../src/io/index.ts'
 import { until } from '../../wait.ts'
 import { contend, eagerMoves, memory } from './eager-moves.ts'
@@ -214,4 +215,13 @@ test('a handler in a moved routine does not catch an error that may be the worke
   const places = { 22012: 'moved', 53200: 'returned', 54001: 'returned' }
   for (const [code, place] of Object.entries(places))
     assert.equal(await compare(`select count(*) from t where spin(g) >= 0 and (n < 3000 or catches('${code}'))`), place)
+})
+
+test('a query that yields before its first row and stays still sends stored text undecoded', async (t) => {
+  const { app } = await start(t)
+  await app.query('create table note as select n, md5(n::text) body from t; analyze note')
+  await app.query('set max_parallel_workers_per_gather = 0')
+  const copied = t.mock.method(ValueSlice.prototype, 'copyTo').mock
+  assert.equal((await app.query('select body from note order by n desc')).rowCount, 3000)
+  assert.ok(copied.callCount() > 2000, `${copied.callCount()} slices`)
 })

@@ -4,7 +4,7 @@
  */
 import { DbError, END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { type Execution, suspended } from '../../execute/execution.ts'
-import type { MovableQuery, Mover, QueryStart } from '../../execute/operators/movable.ts'
+import type { MovableQuery, MovableRun, Mover, QueryStart } from '../../execute/operators/movable.ts'
 import { RowSerializer } from '../../execute/spill.ts'
 import type { MovedRows, RemoteQuery } from '../../ports/long-work-threads.ts'
 import type { Query } from '../../query.ts'
@@ -34,16 +34,16 @@ export function noteLongRun(
 export function moverFor(
   session: CommandContext,
   movable: MovableQuery,
-  start: QueryStart,
+  run: MovableRun,
   isStatement: boolean,
 ): Mover | undefined {
-  const { query, calls, role, operator } = movable
+  const { query, calls, role } = movable
   if (!knobs.movedQueries || session.database.threads === undefined || placements.get(query) === 'stays')
     return undefined
   // Its fragments run elsewhere, unless the transaction has written.
   if (movable.isDistributed && session.block.tx!.overlay.empty) return undefined
   if (calls.effects > 0 || role !== session.role) return undefined
-  return new QueryMover(session, operator, () => queryWork(session, movable), start, isStatement, query)
+  return new QueryMover(session, run.source, () => queryWork(session, movable), run, isStatement, query)
 }
 
 export class QueryMover implements Mover {

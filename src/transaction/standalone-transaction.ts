@@ -36,10 +36,6 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
   lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
     if (this.owner.waiting === undefined) this.overlay.pager.check()
     if (policy === 'generated') return END
-    if (policy === 'uncontested')
-      return this.rowLocks.large && this.tails === undefined && !this.isMade(key) && this.#addToSet(key, mode)
-        ? ROW
-        : END
     if (this.isMade(key)) return ROW
     const appended = this.tails === undefined ? END : this.findAppended(key)
     return appended === END ? this.acquireRow(key, mode, policy === 'new' ? 'skip' : policy) : appended

@@ -27,8 +27,7 @@ export type LockPolicy = 'wait' | 'nowait' | 'skip'
  */
 export type ClaimPolicy = 'new' | 'generated'
 
-/** 'uncontested' grants a lock only by adding it to a large set in this process, and otherwise returns END. It does not keep the key's array. */
-export type RowLockPolicy = LockPolicy | ClaimPolicy | 'uncontested'
+export type RowLockPolicy = LockPolicy | ClaimPolicy
 
 /** Thrown to restart a READ COMMITTED statement with a newer snapshot. Its locks stay. */
 export const rerunStatement = Symbol('rerun')

@@ -350,7 +350,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
     this.overlay.pager.check()
-    if (policy === 'uncontested') return END
     if (policy === 'generated') return this.defersClaims ? this.claimAtCommit(key) : END
     if (this.isMade(key)) return ROW
     if (this.#hasReadStale) throw staleReader()

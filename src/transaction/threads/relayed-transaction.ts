@@ -228,7 +228,6 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   }
 
   lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
-    if (policy === 'uncontested') return END
     if (policy === 'generated') return this.defersClaims ? this.#claimAtCommit(key) : END
     if (policy === 'new') return this.lockRow(key, mode, 'skip')
     this.mayLeave = true

@@ -156,7 +156,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
   }
 
   lockRow(key: Uint8Array, mode: number, policy: RowLockPolicy = 'wait'): Step {
-    if (policy === 'generated' || policy === 'uncontested') return END
+    if (policy === 'generated') return END
     const text = this.text(key)
     const request = this.#request
     this.mayLeave = true

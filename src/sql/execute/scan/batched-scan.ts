@@ -220,13 +220,6 @@ export abstract class BatchedScan extends TableScan {
     return ROW
   }
 
-  /** Returns the entry that `next` would return after `ahead` others, or -1 if that takes a test or another batch. */
-  passedRow(ahead: number): number {
-    if (!this.selects) return this.options.filter === undefined && this.at + ahead < this.count ? this.at + ahead : -1
-    const at = (this.#rows?.at ?? 0) + ahead
-    return this.hasBatches && at < (this.#rows?.count ?? 0) ? this.#entryOf(at) : -1
-  }
-
   #entryOf(row: number): number {
     return (this.#positions ??= this.batch!.column(entryPosition).boxed())[row]
   }

@@ -9,6 +9,7 @@ import { type Client, open, type Queryable } from '../../src/client/index.ts'
 import type { Execution } from '../../src/sql/execute/execution.ts'
 import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
 import { IndexScan } from '../../src/sql/execute/scan/index-scan.ts'
+import { FunctionScan } from '../../src/sql/execute/scan/sources.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
 
 let directory = ''
@@ -77,6 +78,18 @@ const queries = [
   ),
   `select p.id, x.* from pick p left join lateral
     (select l.number, i.code from line l join item i on i.id = l.number where l.item = p.item offset 0) x on true`,
+  ...[
+    'unnest(array_fill(id, array[id % 4 + 1200 * (id % 500 / 499)])) with ordinality u',
+    "jsonb_each(jsonb_strip_nulls(jsonb_build_object('a', item, 'b', nullif(id % 3, 0), 'c', array[id]))) u",
+    'unnest(array[(id, item), null, (1, 2)]::pick[]) u',
+    'unnest(array[(id, item), (1, 2)]) u (a int, b int)',
+    'unnest(array[id, item], array[1, 2, 3]) u',
+  ].flatMap((call) => [
+    `select p.id p, u.* from pick p, ${call}`,
+    `select p.id p, u, u is null from pick p left join ${call} on true offset 5`,
+    `select p.id from pick p where exists (select from ${call.replaceAll(/\bi(d|tem)\b/g, 'p.$&')} offset 2)`,
+  ]),
+  'select id, unnest(array[id, null, item]) from pick',
   ...['id < 0', 'id = 9', 'id < 40', 'id < 1300'].flatMap((kept) =>
     ['', "and i.code > 'c' || p.item and i.size > 8", 'and 9 / (p.id - 40 - i.size) > 3'].map(
       (test) => `select count(*), sum(hashtext(r::text)) from (select row_number() over (), p.id, i.code
@@ -156,6 +169,17 @@ test('a lookup among evenly numbered rows finds no neighbour of an absent key', 
         `${tenant} ${id}`,
       )
     }
+})
+
+test("a function's array joins its outer row without a step for each element", async (t) => {
+  const steps = t.mock.method(FunctionScan.prototype, 'next').mock
+  const sql = 'select count(u)::int n from pick, unnest(array_fill(id, array[50])) u'
+  assert.deepEqual((await db.query(sql)).rows, [{ n: 75_050 }])
+  assert.ok(steps.callCount() < 15_000, `${steps.callCount()} steps`)
+  assert.match(
+    JSON.stringify((await db.query(`explain analyze ${sql}`)).rows),
+    /on unnest u [^"]* rows=50 loops=1501\)/,
+  )
 })
 
 test('OFFSET skips index entries without fetching their rows', async (t) => {

@@ -3,11 +3,14 @@ import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
 import type { Execution } from '../execution.ts'
+import { LateRegisters } from '../operators/rename.ts'
+import { FunctionScan } from '../scan/sources.ts'
 import { Arena } from '../vector/arena.ts'
 import { type Batch, Selection } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
 import { batchRows } from '../vector/rows.ts'
 import { valueVector } from '../vector/vector.ts'
+import { workOf } from '../work.ts'
 import type { Matcher } from './batch-loop.ts'
 import type { NestedLoop } from './join.ts'
 
@@ -17,6 +20,8 @@ export class Expansion implements Matcher {
   /** The left registers that the right side reads, and its own that are read above. */
   readonly #uses: readonly number[]
   readonly #outputs: readonly number[]
+  /** The right side of an inner join, if it is a scan of functions. A call's array is then copied at once. */
+  readonly #functions: FunctionScan | undefined
   readonly #arena = new Arena()
   /** The slice, and its current row. */
   #left: Batch | undefined = undefined
@@ -33,6 +38,8 @@ export class Expansion implements Matcher {
   constructor(loop: NestedLoop, uses: readonly number[]) {
     this.#loop = loop
     this.#uses = uses
+    const source = loop.right instanceof LateRegisters ? loop.right.source : loop.right
+    this.#functions = source instanceof FunctionScan && loop.type === 'inner' && !loop.condition ? source : undefined
     this.#outputs = loop.type === 'semi' || loop.type === 'anti' ? [] : loop.rightRegisters
   }
 
@@ -99,16 +106,26 @@ export class Expansion implements Matcher {
     while (this.#at < end && this.#count < most && this.#bytes < knobs.maxBatchValueBytes) {
       if (!loop.isInRow) {
         if (x.tick()) return YIELD
-        this.#loader!.load(x, this.#at)
+        loop.beginRow(this.#loader!.load(x, this.#at))
       }
-      const step = loop.nextOfRow(x)
-      if (step === ROW) {
-        for (let k = 0; k < outputs.length; k++) {
-          const value = (columns[k][this.#count] = r[outputs[k]] ?? null)
-          if (typeof value !== 'number') this.#bytes += valueBytes(value)
-        }
-        rows[this.#count++] = this.#at
-      } else if (step !== END) return step
+      const first = this.#count
+      const ready = this.#functions?.start(x) ?? -1
+      if (ready >= 0) {
+        const count = Math.min(ready, most - first)
+        this.#functions!.copyAhead(outputs, columns, first, count)
+        this.#count += loop.right.skip(count)
+        x.session.work += workOf.row + count * workOf.vectorRow
+        if (count === ready) loop.endRow(x)
+      } else {
+        const step = loop.nextOfRow(x)
+        if (step !== ROW && step !== END) return step
+        if (step === ROW) for (let k = 0; k < outputs.length; k++) columns[k][first] = r[outputs[k]] ?? null
+        if (step === ROW) this.#count++
+      }
+      for (let i = first; i < this.#count; i++) {
+        rows[i] = this.#at
+        for (let k = 0; k < outputs.length; k++) this.#bytes += valueBytes(columns[k][i])
+      }
       if (!loop.isInRow) this.#at++
     }
     return ROW

@@ -246,17 +246,13 @@ export class NestedLoop extends Join {
   /** Returns the next result of the left row in the registers. A call after `isInRow` has turned false begins another row. */
   nextOfRow(x: Execution): Step {
     const { type, condition, right } = this
-    if (!this.isInRow) {
-      right.open(x)
-      this.isInRow = true
-      this.#matched = this.#held = false
-    }
+    if (!this.isInRow) this.beginRow(x)
     for (;;) {
       if (!this.#held) {
         x.session.work += workOf.row
         const step = right.next(x)
         if (step === END) {
-          this.#endRow(x)
+          this.endRow(x)
           if (this.#keepsRight) this.rightTotal ??= this.rightRows
           if (this.#matched || (type !== 'left' && type !== 'anti')) return END
           this.nullRight(x)
@@ -271,7 +267,7 @@ export class NestedLoop extends Join {
       this.#held = false
       if (!passes) continue
       this.#matched = true
-      if (type === 'semi' || type === 'anti') this.#endRow(x)
+      if (type === 'semi' || type === 'anti') this.endRow(x)
       return type === 'anti' ? END : ROW
     }
   }
@@ -282,7 +278,13 @@ export class NestedLoop extends Join {
   protected beyondLimit(_x: Execution): Step | undefined {
     return undefined
   }
-  #endRow(x: Execution): void {
+  /** Opens the right side for the left row in the registers. */
+  beginRow(x: Execution): void {
+    this.right.open(x)
+    this.isInRow = true
+    this.#matched = this.#held = false
+  }
+  endRow(x: Execution): void {
     this.isInRow = false
     if (!this.#keepsRight) this.right.close(x)
   }

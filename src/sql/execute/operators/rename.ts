@@ -116,6 +116,9 @@ export class LateRegisters extends Operator {
     if (step === ROW && this.#presence >= 0) x.r[this.#presence] = true
     return step
   }
+  override skip(rows: number): number {
+    return this.#source?.skip(rows) ?? 0
+  }
   close(x: Execution): void {
     this.batch = undefined
     this.#source?.close(x)

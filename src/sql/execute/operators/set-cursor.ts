@@ -32,6 +32,12 @@ export class SetCursor {
     this.position = 0
   }
 
+  /** The rows of the only call, if it has returned an array. Those from `position` on are still to come. */
+  get array(): readonly Value[] | undefined {
+    const set = this.#sets[0]
+    return this.#sets.length === 1 && Array.isArray(set) ? set : undefined
+  }
+
   /** Returns false once all sets have ended. */
   next(): boolean {
     const { values, position } = this

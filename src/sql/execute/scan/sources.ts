@@ -73,6 +73,35 @@ export class FunctionScan extends Operator {
     if (this.ordinality >= 0) x.r[this.ordinality] = cursor.position
     return ROW
   }
+  /** The count of the remaining rows if they are in an array and need no check, and otherwise -1. */
+  get #ready(): number {
+    const { array, position } = this.#cursor
+    return array === undefined || this.functions[0].shape !== undefined ? -1 : array.length - position
+  }
+  /** Makes the calls, and may be suspended. Returns how many rows remain for `copyAhead`, or -1 if `next` must return them. */
+  start(x: Execution): number {
+    if (this.#cursor.position < 0) this.#cursor.start(x)
+    return this.#ready
+  }
+  /** Writes the next rows into columns from `at` on. The caller must then `skip` them. */
+  copyAhead(registers: readonly number[], columns: readonly Value[][], at: number, count: number): void {
+    const { array, position } = this.#cursor
+    const { composite, registers: own } = this.functions[0]
+    for (let k = 0; k < registers.length; k++) {
+      const [column, field] = [columns[k], own.indexOf(registers[k])]
+      // The other registers are the ordinality, and the row's presence.
+      const isOrdinal = registers[k] === this.ordinality
+      for (let i = 0; i < count; i++) {
+        const row = array![position + i]
+        column[at + i] = field < 0 ? !isOrdinal || position + i + 1 : ((composite ? row?.values[field] : row) ?? null)
+      }
+    }
+  }
+  override skip(rows: number): number {
+    const skipped = Math.min(rows, Math.max(0, this.#ready))
+    this.#cursor.position += skipped
+    return skipped
+  }
   close(): void {
     this.#cursor.close()
   }

@@ -4,6 +4,7 @@
  * Not here: records (json-record.ts).
  */
 
+import { reserve } from '../../../base/index.ts'
 import { SqlRecord } from '../../types/container/record.ts'
 import { type Jsonb, JsonObject } from '../../types/json/jsonb.ts'
 import { builtinType } from '../../types/registry.ts'
@@ -13,6 +14,8 @@ import { jsonbText, notScalar } from './json.ts'
 import { type JsonNode, readJsonText, sourceOf, textOf } from './json-text.ts'
 
 const names = ['key', 'value']
+/** Estimate: the memory of a decoded key and value in their record. */
+const pairBytes = 256
 
 function pairs(value: Type): (key: string, item: Value) => SqlRecord {
   const types = [builtinType(25), value]
@@ -49,6 +52,19 @@ function jsonbArray(a: Jsonb): Jsonb[] {
   )
 }
 
+/** Decodes the members one by one, so that a stored object builds no arrays of its keys and values. */
+function jsonbPairs(name: string, type: Type, convert: (item: Jsonb) => Value): (a: Jsonb) => SqlRecord[] {
+  const pair = pairs(type)
+  return (a) => {
+    const object = jsonbObject(a, name)
+    const { size } = object
+    reserve(size * pairBytes)
+    const rows: SqlRecord[] = []
+    for (let i = 0; i < size; i++) rows.push(pair(object.keyAt(i), convert(object.valueAt(i))))
+    return rows
+  }
+}
+
 export const jsonSetMakers: Record<string, FunctionMaker> = {
   json_each: () => {
     const pair = pairs(builtinType(114))
@@ -64,20 +80,8 @@ export const jsonSetMakers: Record<string, FunctionMaker> = {
       return node.items.map((item, i) => pair(node.keys[i], textOf(a, item)))
     }
   },
-  jsonb_each: () => {
-    const pair = pairs(builtinType(3802))
-    return (a: Jsonb) => {
-      const { keys, values } = jsonbObject(a, 'jsonb_each')
-      return keys.map((key, i) => pair(key, values[i]))
-    }
-  },
-  jsonb_each_text: () => {
-    const pair = pairs(builtinType(25))
-    return (a: Jsonb) => {
-      const { keys, values } = jsonbObject(a, 'jsonb_each_text')
-      return keys.map((key, i) => pair(key, jsonbText(values[i])))
-    }
-  },
+  jsonb_each: () => jsonbPairs('jsonb_each', builtinType(3802), (item) => item),
+  jsonb_each_text: () => jsonbPairs('jsonb_each_text', builtinType(25), jsonbText),
   json_array_elements: () => (a: string) => jsonArray(a, 'json_array_elements').items.map((item) => sourceOf(a, item)),
   json_array_elements_text: () => (a: string) =>
     jsonArray(a, 'json_array_elements_text').items.map((item) => textOf(a, item)),

@@ -98,7 +98,7 @@ export function batchSink(
     const write = unlessFailing(() => prepare(rows))
     for (let row = 0; row < rows.count; row++) {
       if (row % stride === stride - 1 && session.sliceSpent) yield YIELD
-      if (write?.(row) !== undefined) continue
+      if (write?.write(row) !== undefined) continue
       const steps = sink(boxing(writer, rows, columns)(row))
       if (steps !== undefined) yield* steps
     }

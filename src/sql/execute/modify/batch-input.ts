@@ -7,6 +7,7 @@ import type { Batch } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
 import { BatchReader, type BatchSource } from '../vector/rows.ts'
 import { entryPosition } from '../vector/stored-batch.ts'
+import { type KeyNeed, prepareBatch } from './batch-locks.ts'
 import { type BatchWrite, type RowKeys, unlessFailing } from './batch-writer.ts'
 import type { Writing } from './row-writer.ts'
 
@@ -42,6 +43,11 @@ export function nextWriteBatch(x: Execution, source: BatchSource, rows: number):
   }
 }
 
+/** Lists the keys of a batch's first `count` rows. */
+export function* needsOf({ needs }: BatchWrite, count: number): Iterable<KeyNeed> {
+  for (let row = 0; row < count; row++) yield* needs(row)
+}
+
 export class BatchInput {
   readonly #input: BatchReader
   readonly #registers: readonly number[]
@@ -50,6 +56,8 @@ export class BatchInput {
   #batch: Batch | undefined
   #write: BatchWrite | undefined
   #loader: RowLoader | undefined
+  /** Set while `prepareBatch` waits. */
+  #preparing: Writing | undefined
   #row = 0
 
   /**
@@ -65,6 +73,7 @@ export class BatchInput {
 
   /** Moves to the next row. */
   next(x: Execution): Step {
+    if (this.#preparing !== undefined) return this.#prepare()
     if (this.#batch !== undefined && ++this.#row < this.#batch.count) return ROW
     this.#batch = this.#write = this.#loader = undefined
     const step = nextWriteBatch(x, this.#input, this.#batchRows)
@@ -72,12 +81,21 @@ export class BatchInput {
     this.#batch = this.#input.batch
     this.#row = 0
     this.#write = unlessFailing(() => this.#plan(this.#batch!))
+    if (this.#write === undefined) return ROW
+    this.#preparing = prepareBatch(x, () => needsOf(this.#write!, this.#batch!.count))
+    return this.#prepare()
+  }
+
+  #prepare(): Step {
+    const result = this.#preparing!.next()
+    if (!result.done) return result.value
+    this.#preparing = undefined
     return ROW
   }
 
   /** Writes the row, or else puts it into the registers and returns undefined. */
   write(x: Execution): Writing<boolean> | undefined {
-    const writing = this.#write?.(this.#row)
+    const writing = this.#write?.write(this.#row)
     if (writing === undefined) (this.#loader ??= new RowLoader(this.#batch!, this.#registers)).load(x, this.#row)
     return writing
   }

@@ -14,15 +14,8 @@ import { type Batch, Selection } from '../vector/batch.ts'
 import { evaluate, trueRows } from '../vector/evaluate.ts'
 import { StoredBatch } from '../vector/stored-batch.ts'
 import type { BatchPlan } from './batch-input.ts'
-import {
-  type BatchWrite,
-  batchInsertion,
-  batchUpdate,
-  lockCurrent,
-  primaryKeys,
-  unlessFailing,
-  violations,
-} from './batch-writer.ts'
+import { type KeyNeed, lockCurrent } from './batch-locks.ts'
+import { type BatchWrite, batchInsertion, batchUpdate, primaryKeys, unlessFailing, violations } from './batch-writer.ts'
 import type { InsertOptions } from './modify.ts'
 import { RowWriter } from './row-writer.ts'
 
@@ -87,14 +80,14 @@ export function batchUpsert(x: Execution, options: InsertOptions): BatchPlan | u
   }
 
   /** DO UPDATE keeps the lock of a row that it leaves as it is. */
-  const leave = (rowKey: Uint8Array): ReturnType<BatchWrite> => {
+  const leave = (rowKey: Uint8Array): ReturnType<BatchWrite['write']> => {
     const { lockCount } = tx
     if (lockCurrent(x, rowKey, forNoKeyUpdate) === undefined) return undefined
     if (!update) tx.unlockSince(lockCount)
     return settled(false)
   }
 
-  const resolve = (rows: Batch, { keys, proposed, starts }: Lookups): BatchWrite => {
+  const resolve = (rows: Batch, { keys, proposed, starts }: Lookups): BatchWrite['write'] => {
     const count = keys.length
     if (!update) return (row) => leave(keys[row])
     if (count < Math.min(minExistingRows, knobs.minBulkInsertRows)) return () => undefined
@@ -113,7 +106,7 @@ export function batchUpsert(x: Execution, options: InsertOptions): BatchPlan | u
     const places = arena.integers().fill(-1, 0, count)
     for (let i = 0; i < before.count; i++) places[kept[i]] = i
     const vectors = expressions.map((expression) => evaluate(x, before, expression))
-    const write = change((i) => keys[kept[i]], before, before.with(assigned, vectors))
+    const { write } = change((i) => keys[kept[i]], before, before.with(assigned, vectors))
     return (row) => (places[row] < 0 ? leave(keys[row]) : write(places[row]))
   }
 
@@ -121,8 +114,10 @@ export function batchUpsert(x: Execution, options: InsertOptions): BatchPlan | u
     const [insert, invalid, keys] = [insertion(rows), violations(x, writer, rows), primaryKeys(writer, rows)]
     const writeKey = (row: number): boolean => invalid[row] === 0 && !keys.write(row, key) && key.length <= maxKeyBytes
     let lookups: Lookups | undefined
-    let write: BatchWrite | undefined
-    return (row) => {
+    let write: BatchWrite['write'] | undefined
+    const needs = (row: number): KeyNeed[] =>
+      insert.needs(row).map((one, i) => (i === 0 ? { ...one, use: 'upsert' } : one))
+    const upsert: BatchWrite['write'] = (row) => {
       // The statement that wrote a staged key is known only just after its lookup.
       if (tx.overlay.staged(access.descriptor.storage) !== undefined) return undefined
       if (lookups === undefined || row >= lookups.end) {
@@ -130,7 +125,8 @@ export function batchUpsert(x: Execution, options: InsertOptions): BatchPlan | u
         write = lookups.keys.length === 0 ? undefined : unlessFailing(() => resolve(rows, lookups!))
       }
       const outcome = lookups.outcomes[row]
-      return outcome === absent ? insert(row) : outcome === declined ? undefined : write?.(outcome)
+      return outcome === absent ? insert.write(row) : outcome === declined ? undefined : write?.(outcome)
     }
+    return { write: upsert, needs }
   }
 }

@@ -5,7 +5,7 @@
  * A row that would wait for a lock, has changed since the snapshot, or violates a constraint is declined before anything of it is
  * written. The caller gives it to the row writer (row-writer.ts), so waits, rechecks and errors exist once, and keep their order.
  */
-import { DbError, END, probe, ROW, storageOfKey } from '../../../base/index.ts'
+import { DbError, probe } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { compareRanges, forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
@@ -13,20 +13,25 @@ import { rejectsNull } from '../../catalog/not-null.ts'
 import type { Value } from '../../types/type.ts'
 import { checkChildrenLater, checkParentsLater, referencesToRows, type WriterOf } from '../constraints/foreign-keys.ts'
 import type { Execution } from '../execution.ts'
-import { mayHaveLargeValues } from '../large-values.ts'
 import { settled } from '../settled.ts'
 import { noNulls } from '../vector/arena.ts'
 import type { Batch } from '../vector/batch.ts'
 import { evaluate } from '../vector/evaluate.ts'
 import { constantVector } from '../vector/vector.ts'
 import { BatchEntries, boxing, hasVectors } from './batch-entries.ts'
+import { claims, type KeyNeed, lockCurrent } from './batch-locks.ts'
 import { RowEncoder } from './row-encoder.ts'
 import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
 import { KeyVectors, TupleVectors } from './vector-encoding.ts'
 import { isUnconstrained, unchanged } from './write-inputs.ts'
 
-/** Writes one row of a batch, and begins when it is called (../settled.ts). Returns undefined if it declines the row. */
-export type BatchWrite = (row: number) => Writing<boolean> | undefined
+/** A batch that is ready to be written. */
+export interface BatchWrite {
+  /** Writes one row, and begins when it is called (../settled.ts). Returns undefined if it declines the row. */
+  readonly write: (row: number) => Writing<boolean> | undefined
+  /** Returns the keys that `write` locks for a row. */
+  readonly needs: (row: number) => KeyNeed[]
+}
 
 /** Returns the key of a row that is to be changed, as an array of its own. */
 export type RowKeys = (row: number) => Uint8Array
@@ -85,27 +90,6 @@ export function primaryKeys({ options: { access, registers } }: RowWriter, rows:
   return new KeyVectors(access.key, vectors)
 }
 
-/** Locks a unique key without waiting, and returns whether no row has it. */
-function claims({ tx }: Execution, key: Uint8Array): boolean {
-  return tx.lockRow(key, forNoKeyUpdate, tx.hasLocked(key) ? 'skip' : 'new') === ROW && tx.getLatest(key) === END
-}
-
-/**
- * Locks a row that a statement has found, if that takes no wait and its version is still the newest.
- * Returns undefined if not, and otherwise whether this is the transaction's first write of the row.
- */
-export function lockCurrent({ tx }: Execution, key: Uint8Array, mode: number): boolean | undefined {
-  const { overlay, lockCount, snapshot } = tx
-  const storage = storageOfKey(key)
-  if (mayHaveLargeValues(tx, key) || tx.lockRow(key, mode, 'skip') !== ROW) return undefined
-  const at = tx.store.isLatest(snapshot, storage) ? snapshot : tx.newest(key)
-  const statement = overlay.writtenBy(key)
-  if (at >= 0 && at <= snapshot && statement < tx.statement)
-    return statement < 0 && overlay.staged(storage) === undefined
-  tx.unlockSince(lockCount)
-  return undefined
-}
-
 /** The key of one row's entry in each of some indexes. */
 class EntryKeys {
   readonly keys: readonly ByteWriter[]
@@ -161,8 +145,14 @@ export function batchInsertion(
     const keys = primaryKeys(writer, rows)
     const entries = indexes.map((index) => new BatchEntries(x, writer, index, rows))
     const valuesOf = boxing(writer, rows, boxed)
-    return (row) => {
-      if (declined[row] !== 0 || keys.write(row, key) || key.length > maxKeyBytes) return undefined
+    const writeKey = (row: number): boolean => declined[row] === 0 && !keys.write(row, key) && key.length <= maxKeyBytes
+    const needs = (row: number): KeyNeed[] => {
+      if (!writeKey(row) || !entry.fill(entries, row, key.buffer, key.length)) return []
+      const unique = [...(hasRowIds ? [] : [key]), ...entry.keys.filter((_, k) => entry.compared[k] > 0)]
+      return unique.map((one) => ({ key: one.copy(), mode: forNoKeyUpdate, use: 'claim' }))
+    }
+    const write: BatchWrite['write'] = (row) => {
+      if (!writeKey(row)) return undefined
       if (hasRowIds) key.i64(x.session.sequences.nextRowId(tx, access.descriptor.storage))
       if (!entry.fill(entries, row, key.buffer, key.length)) return undefined
       encoder.encodeVectors(x, tuples, row, key.length)
@@ -181,6 +171,7 @@ export function batchInsertion(
       if (parents.length > 0) checkParentsLater(x, access, values, undefined)
       return settled(true)
     }
+    return { write, needs }
   }
 }
 
@@ -223,7 +214,7 @@ export function batchUpdate(
       indexes.map((index) => new BatchEntries(x, writer, index, rows)),
     )
     const [oldValues, values] = [before, after].map((rows) => boxing(writer, rows, boxed))
-    return (row) => {
+    const write: BatchWrite['write'] = (row) => {
       const key = keyOf(row)
       if (declined[row] !== 0 || !old.fill(oldEntries, row, key) || !next.fill(entries, row, key)) return undefined
       for (let k = 0; k < indexes.length; k++) if (!isUnconstrained(indexes[k]) && !stays(k)) return undefined
@@ -241,6 +232,7 @@ export function batchUpdate(
       encoder.putMoved(x, key)
       return boxed.length === 0 ? settled(true) : finishRow(key, oldValues(row), values(row))
     }
+    return { write, needs: (row) => [{ key: keyOf(row), mode: forNoKeyUpdate, use: 'change' }] }
   }
 }
 
@@ -268,7 +260,7 @@ export function batchDeletion(
     probe('batchWrites')
     const entries = indexes.map((index) => new BatchEntries(x, writer, index, rows))
     const valuesOf = boxing(writer, rows, boxed)
-    return (row) => {
+    const write: BatchWrite['write'] = (row) => {
       const key = keyOf(row)
       const isFirst = entry.fill(entries, row, key) ? lockCurrent(x, key, forUpdate) : undefined
       if (isFirst === undefined) return undefined
@@ -278,5 +270,6 @@ export function batchDeletion(
       tx.delete(key)
       return settled(true)
     }
+    return { write, needs: (row) => [{ key: keyOf(row), mode: forUpdate, use: 'change' }] }
   }
 }

@@ -41,7 +41,7 @@ export interface MergeOptions extends WriteOptions {
 
 const actionNames = { insert: 'INSERT', update: 'UPDATE', delete: 'DELETE' }
 
-const doNothing: BatchWrite = () => settled(false)
+const doNothing: BatchWrite = { write: () => settled(false), needs: () => [] }
 
 export class Merge extends Modify<MergeOptions> {
   override batchPlan(x: Execution): BatchPlan | undefined {
@@ -69,7 +69,10 @@ export class Merge extends Modify<MergeOptions> {
         }
         return size === 0 ? doNothing : plans[clause]!(batch.select(rows, size))
       })
-      return (row) => (clauses[row] < 0 ? settled(false) : writes[clauses[row]](places[row]))
+      return {
+        write: (row) => (clauses[row] < 0 ? settled(false) : writes[clauses[row]].write(places[row])),
+        needs: (row) => (clauses[row] < 0 ? [] : writes[clauses[row]].needs(places[row])),
+      }
     }
   }
 

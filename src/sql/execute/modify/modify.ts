@@ -6,7 +6,7 @@
  * Not here: locking the rows that were found (lock-rows.ts).
  */
 
-import { DbError, END, ROW, type Step, thread, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { failingRow } from '../constraints/disclosure.ts'
@@ -25,6 +25,7 @@ import { evaluate as evaluateBatch } from '../vector/evaluate.ts'
 import type { Expression } from '../vector/term.ts'
 import { foundXmin, ownXmax, type VersionRegisters, writtenXmin } from '../version-columns.ts'
 import { BatchInput, type BatchPlan, rowKeys } from './batch-input.ts'
+import { takesBatches } from './batch-locks.ts'
 import { batchUpsert } from './batch-upsert.ts'
 import { batchDeletion, batchInsertion, batchUpdate } from './batch-writer.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
@@ -141,9 +142,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
       this.#rows = new Lookahead(this.input, { kind: 'read', work: [this.lookUp] })
     this.#rows.open(x)
     const hasBatches = this.input.hasBatches || this.options.mayCollect?.() === true
-    // The batch writer tries each lock at once, which takes a round trip in a cluster or on a worker thread.
-    const plan =
-      hasBatches && this.#rows === this.input && !x.tx.isRemote() && !thread.isWorker ? this.batchPlan(x) : undefined
+    const plan = hasBatches && this.#rows === this.input && takesBatches(x) ? this.batchPlan(x) : undefined
     this.#batches = plan && new BatchInput(this.input, this.options.uses, plan, this.options.writer!.options.batchRows)
   }
   /** Returns undefined if this execution must compute and write its rows one by one. */
@@ -395,8 +394,9 @@ export class Insert extends Write<InsertOptions> {
     const registers = writer.options.registers.filter((_, i) => expressions![i] !== undefined)
     return (batch) => {
       const vectors = expressions!.flatMap((one) => (one === undefined ? [] : evaluateBatch(x, batch, one)))
-      const write = prepare(new BareBatch(batch.count, batch.arena, x.r).with(registers, vectors))
-      return bulk && conflict === undefined ? (row) => (writer.claimTail(x) === WAIT ? undefined : write(row)) : write
+      const { write, needs } = prepare(new BareBatch(batch.count, batch.arena, x.r).with(registers, vectors))
+      if (!bulk || conflict !== undefined) return { write, needs }
+      return { write: (row) => (writer.claimTail(x) === WAIT ? undefined : write(row)), needs }
     }
   }
 

@@ -38,6 +38,10 @@ export class ExpiringWriter extends RowWriter {
     return yield* readFoundRow(x.tx, x, access, key)
   }
 
+  override get conflictsByKey(): boolean {
+    return false
+  }
+
   override *findConflict(
     x: Execution,
     values: readonly Value[],

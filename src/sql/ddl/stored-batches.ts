@@ -7,7 +7,8 @@ import type { Execution, NodeDescription, Operator } from '../execute/execution.
 import type { LargeValueReader } from '../execute/large-values.ts'
 import { boxing } from '../execute/modify/batch-entries.ts'
 import { nextWriteBatch } from '../execute/modify/batch-input.ts'
-import { batchInsertion, unlessFailing } from '../execute/modify/batch-writer.ts'
+import { unlessFailing } from '../execute/modify/batch-rows.ts'
+import { batchInsertion } from '../execute/modify/batch-writer.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
 import { OneInput } from '../execute/operators/one-input.ts'
 import { AssemblingCursor, anyOutOfLine } from '../execute/scan/assembling-cursor.ts'
@@ -89,7 +90,7 @@ export function batchSink(
   writer: RowWriter,
   sink: RowSink,
 ): ((rows: Batch) => Steps) | undefined {
-  const prepare = batchInsertion(x, writer, true, false)
+  const prepare = batchInsertion(x, writer, { mayAppend: true })
   const columns = writer.options.access.descriptor.columns.flatMap((c) => (c.dropped ? [] : c.number))
   if (prepare === undefined) return undefined
   // A row may have thousands of entries in an unordered index.

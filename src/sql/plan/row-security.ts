@@ -334,8 +334,7 @@ export function rowRules(
   )
   const { target } = scope.query.modify!
   return rules.map(({ test, policy }) => ({
-    test: compile(scope, withVirtualValues(rights.catalog, over(table, target, test), { ...scope.query, from: [] }))
-      .eval,
+    test: compile(scope, withVirtualValues(rights.catalog, over(table, target, test), { ...scope.query, from: [] })),
     message: `${state === 'merge' ? 'target' : 'new'} row violates row-level security policy ${policy === undefined ? '' : `"${policy}" `}${state === 'new' ? '' : '(USING expression) '}for table "${table.name}"`,
   }))
 }

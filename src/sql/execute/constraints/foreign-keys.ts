@@ -72,6 +72,16 @@ export function referencesToRows(catalog: Catalog, table: RelationDescriptor): r
   return [...own, ...here]
 }
 
+/** The attribute numbers of a table's own foreign keys. */
+export function referencingColumns({ constraints }: RelationDescriptor): number[] {
+  return constraints.flatMap(({ type, columns }) => (type === 'f' ? columns : []))
+}
+
+/** The attribute numbers that foreign keys refer to. */
+export function referencedColumns(catalog: Catalog, table: RelationDescriptor): number[] {
+  return referencesToRows(catalog, table).flatMap(({ constraint }) => constraint.foreign!.columns)
+}
+
 /** Whether DISABLE TRIGGER ALL has switched off the table's side of a foreign key. */
 export function skipsForeignKey(table: RelationDescriptor, constraint: number): boolean {
   return table.foreignKeysDisabled === true && (table.disabledKeys?.includes(constraint) ?? true)

@@ -8,11 +8,27 @@ import { RowLoader } from '../vector/evaluate.ts'
 import { BatchReader, type BatchSource } from '../vector/rows.ts'
 import { entryPosition } from '../vector/stored-batch.ts'
 import { type KeyNeed, prepareBatch } from './batch-locks.ts'
-import { type BatchWrite, type RowKeys, unlessFailing } from './batch-writer.ts'
+import { unlessFailing } from './batch-rows.ts'
+import type { BatchWrite, RowKeys } from './batch-writer.ts'
 import type { Writing } from './row-writer.ts'
 
 /** Prepares the writing of one of the input's batches. It has no effects, and throws the error of any row. */
 export type BatchPlan = (batch: Batch) => BatchWrite
+
+/** Returns a write that first puts some columns of its input row into their registers. */
+export function loading(
+  x: Execution,
+  batch: Batch,
+  registers: readonly number[],
+  { write, needs }: BatchWrite,
+): BatchWrite {
+  const loader = new RowLoader(batch, registers)
+  const loadAndWrite: BatchWrite['write'] = (row) => {
+    loader.load(x, row)
+    return write(row)
+  }
+  return { write: loadAndWrite, needs }
+}
 
 /** Returns the keys of a batch's rows. A scan's are copied from its entries, one at a time. */
 export function rowKeys(input: Operator, batch: Batch, register: number): RowKeys {

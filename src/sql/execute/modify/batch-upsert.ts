@@ -1,5 +1,5 @@
 /**
- * INSERT … ON CONFLICT on a primary key, for a batch. The keys are looked up without locks, and the rows that exist become a batch
+ * INSERT … ON CONFLICT for a batch. The keys of one arbiter index are looked up without locks, and the rows that exist become a batch
  * of their own. The batch writer then inserts or updates each row in order, and declines it if the lookup is out of date.
  */
 import { END, knobs, ROW, WAIT } from '../../../base/index.ts'
@@ -9,15 +9,18 @@ import { forNoKeyUpdate } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { foundHasLargeValues } from '../large-values.ts'
 import { settled } from '../settled.ts'
+import type { IndexAccess } from '../tables.ts'
 import { Arena, ascending, zeros } from '../vector/arena.ts'
 import { type Batch, Selection } from '../vector/batch.ts'
 import { evaluate, trueRows } from '../vector/evaluate.ts'
 import { StoredBatch } from '../vector/stored-batch.ts'
+import { BatchEntries } from './batch-entries.ts'
 import type { BatchPlan } from './batch-input.ts'
 import { type KeyNeed, lockCurrent } from './batch-locks.ts'
-import { type BatchWrite, batchInsertion, batchUpdate, primaryKeys, unlessFailing, violations } from './batch-writer.ts'
-import type { InsertOptions } from './modify.ts'
-import { RowWriter } from './row-writer.ts'
+import { unlessFailing, violations, withGenerated } from './batch-rows.ts'
+import { type BatchWrite, batchInsertion, batchUpdate, type Insertion, primaryKeys } from './batch-writer.ts'
+import type { Insert, InsertOptions } from './modify.ts'
+import type { CompiledIndex } from './row-writer.ts'
 
 /** The outcomes of a lookup, besides the row's position among the existing ones. */
 const absent = -1
@@ -27,6 +30,8 @@ const declined = -2
 const minExistingRows = 8
 
 const firstSlab = new Uint16Array(zeros.length)
+/** A storage id without columns. A unique entry does not contain its row's key. */
+const noKey = new Uint8Array(4)
 const noTimestamps = new Float64Array(0)
 
 /** The lookups of a batch's rows from some row until `end`, which ends at a block that is not in memory. */
@@ -40,34 +45,60 @@ interface Lookups {
   readonly starts: Int32Array
 }
 
+/** Writes a row's key in the arbiter. Returns false if the row can have no conflict there, and undefined to decline it. */
+type KeyWriter = (row: number) => boolean | undefined
+
+/** Returns the first arbiter whose keys are known before the rows are written. */
+function arbiterOf(
+  { writer, conflict }: InsertOptions,
+  late: readonly number[],
+): CompiledIndex | 'primary' | undefined {
+  const { access, indexes } = writer.options
+  const serves = ({ descriptor, info }: IndexAccess, inputs: readonly number[]): boolean =>
+    info.unique && conflict!.indexes?.has(descriptor.oid) !== false && !inputs.some((n) => late.includes(n))
+  if (access.primary !== undefined && serves(access.primary, access.keyColumns)) return 'primary'
+  return indexes.find((index) => serves(index.access, index.inputs))
+}
+
 /** Returns undefined if the rows must be written one by one. The plan takes the proposed rows in the writer's registers. */
-export function batchUpsert(x: Execution, options: InsertOptions): BatchPlan | undefined {
-  const { writer, writerOf, rowKey, tableoid, xmin, xmax } = options
+export function batchUpsert(x: Execution, statement: Insert, inserting: Insertion): BatchPlan | undefined {
+  const { writer, rowKey, tableoid, xmin, xmax } = statement.options
   const { access, registers } = writer.options
-  const { indexes, update, columns, expressions, where, excluded, found, policies } = options.conflict!
-  const computed = where === undefined ? expressions : [where, ...expressions]
-  if (access.primary === undefined || indexes?.has(access.primary.descriptor.oid) === false) return undefined
-  if ((rowKey ?? tableoid ?? xmin ?? xmax ?? found ?? policies) !== undefined) return undefined
-  // A table method may have its own idea of a conflict, as with expired rows.
-  if (writer.findConflict !== RowWriter.prototype.findConflict || computed.some(({ term }) => !term)) return undefined
-  const [insertion, change] = [batchInsertion(x, writer, false), batchUpdate(x, writer, writerOf, columns)]
-  if (insertion === undefined || change === undefined) return undefined
+  const { update, columns, expressions, where, excluded, found, policies } = statement.options.conflict!
   const { tx } = x
+  const { late = [] } = inserting
+  const computed = where === undefined ? expressions : [where, ...expressions]
+  const tests = [...computed, ...[...(found ?? []), ...(policies ?? [])].map(({ test }) => test)]
+  const unknown = [rowKey, tableoid, xmax, ...late.map((n) => excluded[n - 1])]
+  const arbiter = arbiterOf(statement.options, late)
+  // A remote row could not be locked ahead, because only its entry tells its key.
+  if (arbiter === undefined || (arbiter !== 'primary' && tx.isRemote()) || !writer.conflictsByKey) return undefined
+  if (xmin !== undefined || computed.some(({ term }) => term === undefined)) return undefined
+  if (tests.some(({ uses }) => unknown.some((register) => register !== undefined && uses.has(register))))
+    return undefined
+  const insertion = batchInsertion(x, writer, inserting)
+  const change = batchUpdate(x, writer, columns, statement.observer(x, 'update', columns))
+  if (insertion === undefined || change === undefined) return undefined
   const read = excluded.filter((register) => computed.some(({ uses }) => uses.has(register)))
   const assigned = columns.map((n) => registers[n - 1])
   const columnOf = new Map(registers.map((register, i) => [register, i + 1]))
   /** Limit: `tuples` holds about as much as a collected batch. */
   const [arena, key, tuples] = [new Arena(), new ByteWriter(64), new ByteWriter(256)]
 
-  const lookUp = (rows: Batch, from: number, writeKey: (row: number) => boolean): Lookups => {
+  const lookUp = (rows: Batch, from: number, writeKey: KeyWriter): Lookups => {
     arena.release()
     tuples.reset()
     const [outcomes, proposed, starts] = [arena.integers(), arena.integers(), arena.integers()]
     const keys: Uint8Array[] = []
     let end = from
     for (; end < rows.count && tuples.length < knobs.maxBatchValueBytes; end++) {
-      const copy = writeKey(end) ? key.copy() : undefined
-      const step = copy === undefined ? undefined : tx.getLatest(copy)
+      const hasKey = writeKey(end)
+      let copy = hasKey ? key.copy() : undefined
+      let step = hasKey === undefined ? undefined : hasKey ? tx.getLatest(copy!) : END
+      if (step === ROW && arbiter !== 'primary') {
+        copy = writer.rowKey(tx.found.slab.bytes, tx.found.valueStart, tx.found.valueEnd)
+        step = tx.getLatest(copy)
+      }
       outcomes[end] = step === END ? absent : declined
       if (step === WAIT) return { end: end + 1, outcomes, keys, proposed, starts }
       if (step !== ROW || foundHasLargeValues(tx.found)) continue
@@ -106,13 +137,25 @@ export function batchUpsert(x: Execution, options: InsertOptions): BatchPlan | u
     const places = arena.integers().fill(-1, 0, count)
     for (let i = 0; i < before.count; i++) places[kept[i]] = i
     const vectors = expressions.map((expression) => evaluate(x, before, expression))
-    const { write } = change((i) => keys[kept[i]], before, before.with(assigned, vectors))
+    const after = withGenerated(x, writer, before.with(assigned, vectors), columns)
+    if (!statement.passes(x, before, found) || !statement.passes(x, after, policies)) return () => undefined
+    const { write } = change((i) => keys[kept[i]], before, after)
     return (row) => (places[row] < 0 ? leave(keys[row]) : write(places[row]))
   }
 
+  const keyWriter = (rows: Batch): KeyWriter => {
+    const invalid = violations(x, writer, rows, late)
+    const keys = arbiter === 'primary' ? primaryKeys(writer, rows) : new BatchEntries(x, writer, arbiter, rows)
+    return (row) => {
+      if (invalid[row] !== 0) return undefined
+      const hasKey =
+        keys instanceof BatchEntries ? keys.write(row, noKey, 0, noKey.length, key) > 0 : !keys.write(row, key)
+      return hasKey && key.length > maxKeyBytes ? undefined : hasKey
+    }
+  }
+
   return (rows) => {
-    const [insert, invalid, keys] = [insertion(rows), violations(x, writer, rows), primaryKeys(writer, rows)]
-    const writeKey = (row: number): boolean => invalid[row] === 0 && !keys.write(row, key) && key.length <= maxKeyBytes
+    const [insert, writeKey] = [insertion(rows), keyWriter(rows)]
     let lookups: Lookups | undefined
     let write: BatchWrite['write'] | undefined
     const needs = (row: number): KeyNeed[] =>

@@ -5,21 +5,18 @@
  * A row that would wait for a lock, has changed since the snapshot, or violates a constraint is declined before anything of it is
  * written. The caller gives it to the row writer (row-writer.ts), so waits, rechecks and errors exist once, and keep their order.
  */
-import { DbError, probe } from '../../../base/index.ts'
+import { probe } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { compareRanges, forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
-import { rejectsNull } from '../../catalog/not-null.ts'
 import type { Value } from '../../types/type.ts'
-import { checkChildrenLater, checkParentsLater, referencesToRows, type WriterOf } from '../constraints/foreign-keys.ts'
 import type { Execution } from '../execution.ts'
 import { settled } from '../settled.ts'
-import { noNulls } from '../vector/arena.ts'
 import type { Batch } from '../vector/batch.ts'
-import { evaluate } from '../vector/evaluate.ts'
-import { constantVector } from '../vector/vector.ts'
 import { BatchEntries, boxing, hasVectors } from './batch-entries.ts'
 import { claims, type KeyNeed, lockCurrent } from './batch-locks.ts'
+import { completesBatches, recomputed, violations } from './batch-rows.ts'
+import type { IndexWriter } from './index-writer.ts'
 import { RowEncoder } from './row-encoder.ts'
 import type { CompiledIndex, RowWriter, Writing } from './row-writer.ts'
 import { KeyVectors, TupleVectors } from './vector-encoding.ts'
@@ -33,52 +30,30 @@ export interface BatchWrite {
   readonly needs: (row: number) => KeyNeed[]
 }
 
+export const declinedBatch: BatchWrite = { write: () => undefined, needs: () => [] }
+
 /** Returns the key of a row that is to be changed, as an array of its own. */
 export type RowKeys = (row: number) => Uint8Array
 
-/** Returns undefined if computing the batch fails. Its rows are then computed one by one, which raises the first one's error. */
-export function unlessFailing<T>(compute: () => T): T | undefined {
-  try {
-    return compute()
-  } catch (error) {
-    if (!(error instanceof DbError)) throw error
-    probe('batchDeclined')
-    return undefined
-  }
+/** The work that follows each written row: foreign keys, AFTER triggers and RETURNING. */
+export interface RowObserver {
+  /** The attribute numbers that it reads. The other values are NULL. */
+  readonly columns: readonly number[]
+  /** Begins when it is called. An insertion has no `before`, and a deletion no `after`. */
+  written(key: Uint8Array, before: Value[] | undefined, after: Value[] | undefined): Writing<boolean>
 }
 
-function parentColumns({ options }: RowWriter): number[] {
-  return options.access.descriptor.constraints.flatMap(({ type, columns }) => (type === 'f' ? columns : []))
+export interface Insertion {
+  /** The caller has claimed the table's tail, or has made its storage. */
+  readonly mayAppend: boolean
+  readonly observer?: RowObserver | undefined
+  /** The attribute numbers whose values are known only when their row is written, and are not NULL (late-columns.ts). */
+  readonly late?: readonly number[]
 }
 
-function referencedColumns(x: Execution, { options }: RowWriter): number[] {
-  const references = referencesToRows(x.session.catalog, options.access.descriptor)
-  return references.flatMap(({ constraint }) => constraint.foreign!.columns)
-}
-
-/** Whether the table's constraints and derived values can be computed for a batch of new rows. */
-function completesBatches({ options }: RowWriter): boolean {
-  const { access, generated, belongs, checks } = options
-  const isPlain = access.tableLayout === undefined && generated.length === 0 && belongs === undefined
-  return isPlain && checks.every(({ expression }) => expression.term !== undefined)
-}
-
-/** Returns 1 for each row that may violate a NOT NULL or CHECK constraint. */
-export function violations(x: Execution, { options }: RowWriter, rows: Batch): Uint8Array {
-  const { access, registers, tableoid, checks } = options
-  const { count, arena } = rows
-  const found = arena.flags().fill(0, 0, count)
-  for (const column of access.descriptor.columns) {
-    const isRequired = !column.dropped && (column.notNull || rejectsNull(column))
-    const nulls = isRequired ? rows.column(registers[column.number - 1]).nullFlags(arena) : noNulls
-    if (nulls !== noNulls) for (let i = 0; i < count; i++) found[i] |= nulls[i]
-  }
-  const whole = tableoid === undefined ? rows : rows.with([tableoid], [constantVector(access.descriptor.oid, count)])
-  for (const { expression } of checks) {
-    const passes = evaluate(x, whole, expression)
-    for (let i = 0; i < count; i++) if (passes.valueAt(i) === false) found[i] = 1
-  }
-  return found
+/** The columns that an observer and some indexes need as values. */
+function boxedColumns(observer: RowObserver | undefined, unordered: readonly IndexWriter[]): number[] {
+  return [...new Set([...(observer?.columns ?? []), ...unordered.flatMap(({ index }) => index.inputs)])]
 }
 
 function tuplesOf({ options: { access, registers } }: RowWriter, rows: Batch): TupleVectors {
@@ -113,14 +88,12 @@ class EntryKeys {
 
 /**
  * Returns a function that prepares the insertion of a batch, or undefined if the table's rows must be inserted one by one.
- * @param mayAppend the caller has claimed the table's tail, or has made its storage
- * @param checksParents false for rows that are only moved
+ * The rows have their generated columns.
  */
 export function batchInsertion(
   x: Execution,
   writer: RowWriter,
-  mayAppend: boolean,
-  checksParents = true,
+  { mayAppend, observer, late }: Insertion,
 ): ((rows: Batch) => BatchWrite) | undefined {
   const { access, indexes, unordered } = writer.options
   if (!writer.takesBatches || !completesBatches(writer) || unordered.some(({ prepare }) => prepare)) return undefined
@@ -128,8 +101,7 @@ export function batchInsertion(
   const { tx } = x
   const hasRowIds = access.keyColumns.length === 0
   const appends = writer.appendable && (mayAppend || hasRowIds)
-  const parents = checksParents ? parentColumns(writer) : []
-  const boxed = [...new Set([...parents, ...unordered.flatMap(({ index }) => index.inputs)])]
+  const boxed = boxedColumns(observer, unordered)
   const [encoder, key, entry] = [new RowEncoder(access, 2), new ByteWriter(64), new EntryKeys(indexes.length)]
   const claimKeys = (): boolean => {
     const { lockCount } = tx
@@ -141,7 +113,7 @@ export function batchInsertion(
   }
   return (rows) => {
     probe('batchWrites')
-    const [declined, tuples] = [violations(x, writer, rows), tuplesOf(writer, rows)]
+    const [declined, tuples] = [violations(x, writer, rows, late), tuplesOf(writer, rows)]
     const keys = primaryKeys(writer, rows)
     const entries = indexes.map((index) => new BatchEntries(x, writer, index, rows))
     const valuesOf = boxing(writer, rows, boxed)
@@ -168,21 +140,21 @@ export function batchInsertion(
       }
       const values = valuesOf(row)
       for (let k = 0; k < unordered.length; k++) unordered[k].insert(x, writer, values, key.copy(), isAppended)
-      if (parents.length > 0) checkParentsLater(x, access, values, undefined)
-      return settled(true)
+      return observer?.written(key.copy(), undefined, values) ?? settled(true)
     }
     return { write, needs }
   }
 }
 
-/** As `batchInsertion`. @param assigned the columns of the SET list */
+/** As `batchInsertion`. @param set the columns of the SET list */
 export function batchUpdate(
   x: Execution,
   writer: RowWriter,
-  writerOf: WriterOf,
-  assigned: readonly number[],
+  set: readonly number[],
+  observer: RowObserver | undefined,
 ): ((keyOf: RowKeys, before: Batch, after: Batch) => BatchWrite) | undefined {
   const { access } = writer.options
+  const assigned = [...set, ...recomputed(writer, set).map(({ column }) => column)]
   const isAssigned = (column: number): boolean => assigned.includes(column)
   const isAffected = ({ inputs }: CompiledIndex): boolean => inputs.some(isAssigned)
   const indexes = writer.options.indexes.filter(isAffected)
@@ -190,9 +162,7 @@ export function batchUpdate(
   if (!writer.takesBatches || !completesBatches(writer) || access.keyColumns.some(isAssigned)) return undefined
   if (!indexes.every(hasVectors)) return undefined
   const { tx } = x
-  const foreign = [...parentColumns(writer), ...referencedColumns(x, writer)]
-  const checksKeys = foreign.some(isAssigned)
-  const boxed = [...new Set([...(checksKeys ? foreign : []), ...unordered.flatMap(({ index }) => index.inputs)])]
+  const boxed = boxedColumns(observer, unordered)
   const [encoder, old, next] = [new RowEncoder(access, 2), new EntryKeys(indexes.length), new EntryKeys(indexes.length)]
   const rewritesValue = indexes.map(({ access: { info } }) => info.include.some(isAssigned))
   const stays = (k: number): boolean =>
@@ -203,9 +173,7 @@ export function batchUpdate(
     for (const one of unordered)
       if (!unchanged(one.index.inputs, before, after))
         yield* one.update(x, writer, { key, row: before }, { key, row: after })
-    if (checksKeys) checkChildrenLater(x, access, before, after, writerOf)
-    if (checksKeys) checkParentsLater(x, access, after, before)
-    return true
+    return observer === undefined || (yield* observer.written(key, before, after))
   }
   return (keyOf, before, after) => {
     probe('batchWrites')
@@ -230,7 +198,8 @@ export function batchUpdate(
       encoder.encodeVectors(x, tuples, row, key.length)
       tx.put(key, encoder.bytes, 0, encoder.length)
       encoder.putMoved(x, key)
-      return boxed.length === 0 ? settled(true) : finishRow(key, oldValues(row), values(row))
+      if (unordered.length > 0) return finishRow(key, oldValues(row), values(row))
+      return observer?.written(key, oldValues(row), values(row)) ?? settled(true)
     }
     return { write, needs: (row) => [{ key: keyOf(row), mode: forNoKeyUpdate, use: 'change' }] }
   }
@@ -240,21 +209,19 @@ export function batchUpdate(
 export function batchDeletion(
   x: Execution,
   writer: RowWriter,
-  writerOf: WriterOf,
+  observer: RowObserver | undefined,
 ): ((keyOf: RowKeys, rows: Batch) => BatchWrite) | undefined {
-  const { access, indexes, unordered } = writer.options
+  const { indexes, unordered } = writer.options
   if (!writer.takesBatches || !indexes.every(hasVectors)) return undefined
   const { tx } = x
-  const referenced = referencedColumns(x, writer)
-  const boxed = [...new Set([...referenced, ...unordered.flatMap(({ index }) => index.inputs)])]
+  const boxed = boxedColumns(observer, unordered)
   const entry = new EntryKeys(indexes.length)
   function* finishRow(key: Uint8Array, values: Value[]): Writing<boolean> {
     for (const one of unordered)
       if (one.deleteWaiting === undefined) one.delete(x, writer, values, key)
       else yield* one.deleteWaiting(x, writer, values, key)
     tx.delete(key)
-    if (referenced.length > 0) checkChildrenLater(x, access, values, undefined, writerOf)
-    return true
+    return observer === undefined || (yield* observer.written(key, values, undefined))
   }
   return (keyOf, rows) => {
     probe('batchWrites')
@@ -266,9 +233,9 @@ export function batchDeletion(
       if (isFirst === undefined) return undefined
       for (let k = 0; k < entries.length; k++)
         if (entry.compared[k] >= 0) tx.delete(entry.keys[k].buffer, entry.keys[k].length, isFirst)
-      if (referenced.length + unordered.length > 0) return finishRow(key, valuesOf(row))
+      if (unordered.length > 0) return finishRow(key, valuesOf(row))
       tx.delete(key)
-      return settled(true)
+      return observer?.written(key, valuesOf(row), undefined) ?? settled(true)
     }
     return { write, needs: (row) => [{ key: keyOf(row), mode: forUpdate, use: 'change' }] }
   }

@@ -12,7 +12,8 @@ import { evaluate, trueRows } from '../vector/evaluate.ts'
 import type { Expression } from '../vector/term.ts'
 import { takeIntegers } from '../vector/vector.ts'
 import type { BatchPlan } from './batch-input.ts'
-import type { BatchWrite } from './batch-writer.ts'
+import { areBatchRules, passesRules } from './batch-rows.ts'
+import { type BatchWrite, declinedBatch } from './batch-writer.ts'
 import { type JoinRecheck, lockFound, type Recheck, savedRow } from './lock-rows.ts'
 import { changeOf, Modify, type ModifyOptions, type RowRule, requireRules, type WriteOptions } from './modify.ts'
 import { latest, newest } from './row-locks.ts'
@@ -45,16 +46,16 @@ const doNothing: BatchWrite = { write: () => settled(false), needs: () => [] }
 
 export class Merge extends Modify<MergeOptions> {
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { actions, key, returning, triggers } = this.options
+    const { actions, key, action, presence } = this.options
     const plans = actions.map(({ writer }): BatchPlan | undefined => (writer ? writer.batchPlan(x) : () => doNothing))
-    const isPure = actions.every(({ condition, found }) => found === undefined && (!condition || condition.term))
-    if (!isPure || (returning ?? triggers) !== undefined || plans.includes(undefined)) return undefined
+    const isPure = actions.every(({ condition, found }) => areBatchRules(found) && (!condition || condition.term))
+    if (!isPure || plans.includes(undefined)) return undefined
     return (batch) => {
       const { count, arena } = batch
       const isUnmatched = batch.column(key).nullFlags(arena)
       // By row: its clause or -1, and its position among that clause's rows.
       const [clauses, places] = [arena.integers().fill(-1, 0, count), arena.integers()]
-      const writes = actions.map(({ matched, condition }, clause) => {
+      const writes = actions.map(({ matched, condition, found }, clause) => {
         let rows = arena.integers()
         let size = 0
         for (let i = 0; i < count; i++) if (clauses[i] < 0 && matched === (isUnmatched[i] === 0)) rows[size++] = i
@@ -67,10 +68,18 @@ export class Merge extends Modify<MergeOptions> {
           clauses[rows[i]] = clause
           places[rows[i]] = i
         }
-        return size === 0 ? doNothing : plans[clause]!(batch.select(rows, size))
+        if (size === 0) return doNothing
+        const chosen = batch.select(rows, size)
+        return passesRules(x, chosen, found) ? plans[clause]!(chosen) : declinedBatch
       })
+      const write: BatchWrite['write'] = (row) => {
+        if (clauses[row] < 0) return settled(false)
+        if (action !== undefined) x.r[action] = actionNames[actions[clauses[row]].event!]
+        if (presence !== undefined) x.r[presence] = true
+        return writes[clauses[row]].write(places[row])
+      }
       return {
-        write: (row) => (clauses[row] < 0 ? settled(false) : writes[clauses[row]].write(places[row])),
+        write,
         needs: (row) => (clauses[row] < 0 ? [] : writes[clauses[row]].needs(places[row])),
       }
     }

@@ -1,16 +1,24 @@
 /**
  * INSERT, UPDATE and DELETE. Each input row is written by a generator that may wait for locks; the operator hands its
  * steps on. With RETURNING each written row comes out, else the rows are only counted. An input that has batches goes to the
- * batch writer (batch-writer.ts), unless a trigger, a volatile function or the client could see each row on its way.
+ * batch writer (batch-writer.ts), unless a BEFORE trigger or a function with effects could see that values are computed ahead.
  *
  * Not here: locking the rows that were found (lock-rows.ts).
  */
 
 import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
+import { liveNumbers } from '../../catalog/column-order.ts'
 import type { Value } from '../../types/type.ts'
 import { failingRow } from '../constraints/disclosure.ts'
-import { checkChildrenLater, checkParentsLater, referencesToRows, type WriterOf } from '../constraints/foreign-keys.ts'
+import {
+  checkChildrenLater,
+  checkParentsLater,
+  referencedColumns,
+  referencesToRows,
+  referencingColumns,
+  type WriterOf,
+} from '../constraints/foreign-keys.ts'
 import type { RowKeeper, TableTriggers, TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, Operator, patiently } from '../execution.ts'
 import { Lookahead, type LookaheadOptions } from '../lookahead.ts'
@@ -20,14 +28,18 @@ import { IndexScan } from '../scan/index-scan.ts'
 import { relationOf } from '../scan/scan.ts'
 import { resultIfSettled, settled } from '../settled.ts'
 import { requireRealRun } from '../speculation.ts'
-import { BareBatch, RenamedBatch } from '../vector/batch.ts'
+import { BareBatch, type Batch, RenamedBatch } from '../vector/batch.ts'
 import { evaluate as evaluateBatch } from '../vector/evaluate.ts'
 import type { Expression } from '../vector/term.ts'
+import { constantVector } from '../vector/vector.ts'
 import { foundXmin, ownXmax, type VersionRegisters, writtenXmin } from '../version-columns.ts'
-import { BatchInput, type BatchPlan, rowKeys } from './batch-input.ts'
+import { boxing } from './batch-entries.ts'
+import { BatchInput, type BatchPlan, loading, rowKeys } from './batch-input.ts'
 import { takesBatches } from './batch-locks.ts'
+import { areBatchRules, computedAhead, passesRules, type RowRule, recomputed, withGenerated } from './batch-rows.ts'
 import { batchUpsert } from './batch-upsert.ts'
-import { batchDeletion, batchInsertion, batchUpdate } from './batch-writer.ts'
+import { batchDeletion, batchInsertion, batchUpdate, declinedBatch, type RowObserver } from './batch-writer.ts'
+import { LateColumns } from './late-columns.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
 import { markMoved } from './moved-rows.ts'
 import { concurrent, isBacklogged, latest, newest } from './row-locks.ts'
@@ -37,6 +49,8 @@ import { type RacingUpdate, SeedingWriter } from './seeding-writer.ts'
 import { requireSameTable } from './table-in-use.ts'
 import { locksOtherKeys } from './write-inputs.ts'
 
+export type { RowRule }
+
 export interface ModifyOptions extends Partial<VersionRegisters> {
   readonly writer?: RowWriter
   readonly triggers: TableTriggers | undefined
@@ -45,19 +59,16 @@ export interface ModifyOptions extends Partial<VersionRegisters> {
   readonly versions?: RowVersions
   /** Registers of the written row's columns by attribute number − 1, for RETURNING. */
   readonly rowRegisters: readonly number[]
+  /** The registers that RETURNING reads. */
+  readonly returned?: ReadonlySet<number> | undefined
+  /** Whether the statement calls a function that may change what its other expressions read. */
+  readonly hasEffects?: () => boolean
   /** Needed from the input. */
   readonly uses: ReadonlySet<number>
   /** The planner's estimate for an UPDATE or DELETE. */
   readonly expectedRows?: number
   /** Whether an input without batches is long, and nobody can tell that it runs ahead of the writes. */
   readonly mayCollect?: (() => boolean) | undefined
-}
-
-/** A test of a row by row-level security. */
-export interface RowRule {
-  readonly test: Eval
-  /** What is said of a row that fails. */
-  readonly message: string
 }
 
 export interface WriteOptions extends ModifyOptions {
@@ -143,7 +154,14 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
     this.#rows.open(x)
     const hasBatches = this.input.hasBatches || this.options.mayCollect?.() === true
     const plan = hasBatches && this.#rows === this.input && takesBatches(x) ? this.batchPlan(x) : undefined
-    this.#batches = plan && new BatchInput(this.input, this.options.uses, plan, this.options.writer!.options.batchRows)
+    this.#batches =
+      plan &&
+      new BatchInput(this.input, this.options.uses, this.#returning(x, plan), this.options.writer!.options.batchRows)
+  }
+  /** RETURNING may read the input's row. */
+  #returning(x: Execution, plan: BatchPlan): BatchPlan {
+    const registers = [...(this.options.returned?.intersection(this.input.produced()) ?? [])]
+    return registers.length === 0 ? plan : (batch) => loading(x, batch, registers, plan(batch))
   }
   /** Returns undefined if this execution must compute and write its rows one by one. */
   batchPlan(_x: Execution): BatchPlan | undefined {
@@ -235,15 +253,98 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
 
 /** What writes rows of a table, and looks after its foreign keys. */
 abstract class Write<Options extends WriteOptions> extends Modify<Options> {
-  /** Whether the values have no effects, and only the table's writer looks at the rows. */
-  protected get isUnobserved(): boolean {
-    const { returning, triggers, keeper, moves, checks, policies, expressions } = this.options
+  /** Whether the rows of a batch may be computed and tested before the first of them is written. */
+  protected computesAhead(event: TriggerEvent, policies = this.options.policies): boolean {
+    const { returning, triggers, moves, checks, expressions, hasEffects } = this.options
     const isPure = expressions?.every((one) => one === undefined || one.term !== undefined)
-    return isPure === true && !moves && (returning ?? triggers ?? keeper ?? checks ?? policies) === undefined
+    if (isPure === undefined || moves || triggers?.has('before', event) || !areBatchRules(policies)) return false
+    return (isPure && (returning ?? triggers ?? checks) === undefined) || hasEffects?.() === false
+  }
+
+  /** Whether all rows of a batch in the writer's registers pass the rules. */
+  passes(x: Execution, rows: Batch, rules: readonly RowRule[] | undefined): boolean {
+    if (rules === undefined) return true
+    const { writer, rowRegisters, tableoid } = this.options
+    const { registers, access } = writer.options
+    const shown = new RenamedBatch(rows, registers, rowRegisters)
+    const oid = constantVector(access.descriptor.oid, rows.count)
+    return passesRules(x, tableoid === undefined ? shown : shown.with([tableoid], [oid]), rules)
+  }
+
+  /**
+   * Returns what the batch writer calls after each row, unless there is nothing to do.
+   * @param assigned the columns of an update's SET list
+   */
+  observer(x: Execution, event: TriggerEvent, assigned?: readonly number[]): RowObserver | undefined {
+    const { writer, triggers, keeper, checks, returned, rowRegisters } = this.options
+    const { descriptor } = writer.options.access
+    const keys = [
+      ...(event === 'delete' ? [] : referencingColumns(descriptor)),
+      ...(event === 'insert' ? [] : referencedColumns(x.session.catalog, descriptor)),
+    ]
+    const changed = assigned && [...assigned, ...recomputed(writer, assigned).map(({ column }) => column)]
+    const checked = changed === undefined || keys.some((n) => changed.includes(n)) ? keys : []
+    const readsAll = triggers?.has('after', event) || (keeper ?? checks) !== undefined
+    if (!readsAll && returned === undefined && checked.length === 0) return undefined
+    const isUpserted = event === 'update' && this instanceof Insert
+    const isRead = (n: number): boolean =>
+      readsAll || checked.includes(n) || returned?.has(rowRegisters[n - 1]) === true
+    return {
+      columns: liveNumbers(descriptor.columns).filter(isRead),
+      written: (key, before, after) => {
+        if (returned !== undefined) {
+          if (isUpserted) this.showAt(x, before!, key)
+          if (before !== undefined) this.noteVersion(x, 'old')
+          if (after === undefined) this.noteVersion(x, 'new', false)
+        }
+        return this.finishRow(x, key, before, after, assigned, isUpserted)
+      },
+    }
+  }
+
+  /**
+   * Queues the foreign key checks and AFTER triggers of a written row, tests the views' conditions, and shows the row to RETURNING.
+   * Begins when it is called (../settled.ts).
+   * @param key of the new row
+   */
+  protected finishRow(
+    x: Execution,
+    key: Uint8Array,
+    before: readonly Value[] | undefined,
+    values: readonly Value[] | undefined,
+    assigned?: readonly number[],
+    isUpserted = false,
+  ): Writing<boolean> {
+    const { writer, writerOf, keeper, triggers, checks, moves } = this.options
+    if (before === undefined && !moves) this.noteVersion(x, 'old', false)
+    if (values === undefined && moves) markMoved(x, key, 'partition')
+    else if (before !== undefined) checkChildrenLater(x, writer.options.access, before, values, writerOf)
+    if (values !== undefined) checkParentsLater(x, writer.options.access, values, before)
+    if ((keeper ?? triggers ?? checks) !== undefined) return this.#observe(x, key, before, values, assigned, isUpserted)
+    if (values !== undefined) this.#showWritten(x, values, key, isUpserted)
+    return settled(true)
+  }
+
+  *#observe(
+    x: Execution,
+    key: Uint8Array,
+    before: readonly Value[] | undefined,
+    values: readonly Value[] | undefined,
+    assigned: readonly number[] | undefined,
+    isUpserted: boolean,
+  ): Writing<boolean> {
+    const { keeper, triggers, checks, moves } = this.options
+    const event = before === undefined ? 'insert' : values === undefined ? 'delete' : 'update'
+    if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : event, before, values)
+    if (triggers !== undefined) yield* triggers.after(x, event, before, values, assigned)
+    if (values === undefined) return true
+    if (checks !== undefined) yield* this.#checkViews(x, values)
+    this.#showWritten(x, values, key, isUpserted)
+    return true
   }
 
   /** The row as it is written must be one that the views show. */
-  protected *checkViews(x: Execution, values: readonly Value[]): Writing {
+  *#checkViews(x: Execution, values: readonly Value[]): Writing {
     const { writer } = this.options
     const checks = this.options.checks!
     this.#show(x, values)
@@ -285,8 +386,9 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
   }
 
   /** Puts the row, as it is written, where RETURNING reads it. */
-  protected showWritten(x: Execution, values: readonly Value[], key: Uint8Array, isUpserted = false): void {
-    const { xmin, xmax, writer } = this.options
+  #showWritten(x: Execution, values: readonly Value[], key: Uint8Array, isUpserted: boolean): void {
+    const { xmin, xmax, writer, returning, moves } = this.options
+    if (returning === undefined && !moves) return
     this.showAt(x, values, key)
     if (xmin !== undefined) x.r[xmin] = writtenXmin(x, writer.options.access, key)
     if (xmax !== undefined) x.r[xmax] = isUpserted ? ownXmax(x) : 0
@@ -299,10 +401,10 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     if (rowKey !== undefined) x.r[rowKey] = key
   }
 
-  /** Returns the key of an updated row. */
+  /** Returns the key of an updated row, if RETURNING may read it. */
   protected keyAfter(x: Execution, key: Uint8Array, before: readonly Value[], values: readonly Value[]): Uint8Array {
-    const { writer } = this.options
-    if (writer.locks)
+    const { writer, returning } = this.options
+    if (writer.locks && returning !== undefined)
       for (const column of writer.options.access.keyColumns)
         if (values[column - 1] !== before[column - 1]) return writer.keyOf(x, values)
     return key
@@ -313,24 +415,13 @@ abstract class Write<Options extends WriteOptions> extends Modify<Options> {
     show(x, rowRegisters, values)
     if (tableoid !== undefined) x.r[tableoid] = writer.options.access.descriptor.oid
   }
-
-  /** Queues what foreign keys ask of a row that was inserted, changed or deleted. */
-  protected checkForeignKeys(
-    x: Execution,
-    before: readonly Value[] | undefined,
-    values: readonly Value[] | undefined,
-  ): void {
-    const { writer, writerOf } = this.options
-    if (before !== undefined) checkChildrenLater(x, writer.options.access, before, values, writerOf)
-    if (values !== undefined) checkParentsLater(x, writer.options.access, values, before)
-  }
 }
 
 /** Raises insufficient_privilege when the row that the registers hold fails one of the tests. */
 export function* requireRules(x: Execution, rules: readonly RowRule[]): Writing {
   const passed = yield* evaluate(
     x,
-    rules.map((r) => r.test),
+    rules.map((r) => r.test.eval),
   )
   const failed = passed.findIndex((p) => p !== true)
   if (failed >= 0) throw new DbError('insufficient_privilege', rules[failed].message)
@@ -387,22 +478,48 @@ export class Insert extends Write<InsertOptions> {
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { writer, expressions, conflict, replacing, bulk } = this.options
-    if (!this.isUnobserved || replacing !== undefined) return undefined
-    const prepare = conflict === undefined ? batchInsertion(x, writer, bulk) : batchUpsert(x, this.options)
+    const { writer, expressions = [], conflict, replacing, bulk, policies } = this.options
+    if (!this.computesAhead('insert') || replacing !== undefined) return undefined
+    if (conflict?.update && !this.computesAhead('update', [...(conflict.found ?? []), ...(conflict.policies ?? [])]))
+      return undefined
+    const { registers } = writer.options
+    const given = expressions.flatMap((one, i) => (one === undefined ? [] : i + 1))
+    const late = given.filter((n) => expressions[n - 1]!.term === undefined)
+    const early = given.filter((n) => !late.includes(n))
+    if (late.length > 0 && !this.#mayComeLate(x, late)) return undefined
+    const insertion = { mayAppend: bulk && conflict === undefined, observer: this.observer(x, 'insert'), late }
+    const prepare = conflict === undefined ? batchInsertion(x, writer, insertion) : batchUpsert(x, this, insertion)
     if (prepare === undefined) return undefined
-    const registers = writer.options.registers.filter((_, i) => expressions![i] !== undefined)
+    const filled = [...early, ...late].map((n) => registers[n - 1])
     return (batch) => {
-      const vectors = expressions!.flatMap((one) => (one === undefined ? [] : evaluateBatch(x, batch, one)))
-      const { write, needs } = prepare(new BareBatch(batch.count, batch.arena, x.r).with(registers, vectors))
-      if (!bulk || conflict !== undefined) return { write, needs }
-      return { write: (row) => (writer.claimTail(x) === WAIT ? undefined : write(row)), needs }
+      const drawn = new LateColumns(
+        batch,
+        late.map((n) => expressions[n - 1]!),
+      )
+      const vectors = [...early.map((n) => evaluateBatch(x, batch, expressions[n - 1]!)), ...drawn.vectors]
+      const rows = withGenerated(x, writer, new BareBatch(batch.count, batch.arena, x.r).with(filled, vectors))
+      if (!this.passes(x, rows, policies)) return declinedBatch
+      let prepared = prepare(rows)
+      const { write, needs } = prepared
+      if (insertion.mayAppend)
+        prepared = { write: (row) => (writer.claimTail(x) === WAIT ? undefined : write(row)), needs }
+      const valuesOf = boxing(writer, rows, given)
+      return late.length === 0 ? prepared : drawn.before(x, prepared, (row) => this.write(x, valuesOf(row)))
     }
   }
 
-  *write(x: Execution): Writing<boolean> {
-    const { writer, conflict, returning, triggers, checks, policies, keeper, moves, bulk } = this.options
-    let values: Value[] | undefined = yield* evaluate(x, this.options.values)
+  /** Whether the batch needs these columns only to write a row. Remote locks are requested ahead, and so need all keys. */
+  #mayComeLate(x: Execution, columns: readonly number[]): boolean {
+    const { writer, rowRegisters, policies = [] } = this.options
+    const ahead = [...computedAhead(writer), ...policies.map(({ test }) => test)]
+    const late = columns.flatMap((n) => [writer.options.registers[n - 1], rowRegisters[n - 1]])
+    return !x.tx.isRemote() && !ahead.some(({ uses }) => late.some((register) => uses.has(register)))
+  }
+
+  /** @param computed the values of the statement's expressions, if a batch has computed them */
+  *write(x: Execution, computed?: Value[]): Writing<boolean> {
+    const { writer, conflict, triggers, policies, bulk } = this.options
+    let values: Value[] | undefined = computed ?? (yield* evaluate(x, this.options.values))
     if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'insert', undefined, values)
     if (values === undefined) return false
     yield* policies ? this.completeUnder(policies, x, values) : writer.completing(x, values)
@@ -425,13 +542,7 @@ export class Insert extends Write<InsertOptions> {
       else if (conflict.indexes !== undefined) yield* writer.insert(x, values, key)
       else writer.put(x, values, key)
     }
-    if (!moves) this.noteVersion(x, 'old', false)
-    this.checkForeignKeys(x, undefined, values)
-    if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'insert', undefined, values)
-    if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
-    if (checks !== undefined) yield* this.checkViews(x, values)
-    if (returning !== undefined || moves) this.showWritten(x, values, key)
-    return true
+    return yield* this.finishRow(x, key, undefined, values)
   }
 
   *#replace(x: Execution, values: readonly Value[], key: Uint8Array): Writing {
@@ -449,7 +560,7 @@ export class Insert extends Write<InsertOptions> {
     this.showAt(x, proposed, key)
     show(x, excluded, proposed)
     try {
-      for (const test of [where?.eval, ...[...found, ...policies].map((rule) => rule.test)])
+      for (const test of [where?.eval, ...[...found, ...policies].map((rule) => rule.test.eval)])
         if (test !== undefined && (yield* patiently(x, test)) !== true) return undefined
       const values = [...proposed]
       for (const [i, value] of (yield* evaluate(x, assigned)).entries()) values[columns[i] - 1] = value
@@ -464,7 +575,7 @@ export class Insert extends Write<InsertOptions> {
   }
 
   *#resolve(x: Execution, proposed: readonly Value[], { key, isRead }: ConflictingRow): Writing<boolean> {
-    const { writer, returning, triggers, checks, keeper } = this.options
+    const { writer, triggers } = this.options
     const conflict = this.options.conflict!
     const { access } = writer.options
     if (writer.locks && !isRead && (yield* latest(x, key)) !== ROW) return false
@@ -493,12 +604,7 @@ export class Insert extends Write<InsertOptions> {
     if (conflict.policies === undefined) yield* writer.completing(x, values, before, conflict.columns)
     else yield* this.completeUnder(conflict.policies, x, values, before, conflict.columns)
     yield* writer.update(x, key, before, values, conflict.columns)
-    this.checkForeignKeys(x, before, values)
-    if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
-    if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, conflict.columns)
-    if (checks !== undefined) yield* this.checkViews(x, values)
-    if (returning !== undefined) this.showWritten(x, values, this.keyAfter(x, key, before, values), true)
-    return true
+    return yield* this.finishRow(x, this.keyAfter(x, key, before, values), before, values, conflict.columns, true)
   }
 
   protected events() {
@@ -543,32 +649,23 @@ export class Update extends Write<ChangeOptions> {
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { writer, writerOf, expressions, columns, rowRegisters, key } = this.options
-    const prepare = this.isUnobserved && batchUpdate(x, writer, writerOf, columns)
-    if (!prepare) return undefined
+    const { writer, expressions, columns, rowRegisters, key, policies } = this.options
+    if (!this.computesAhead('update') || expressions!.some((one) => one!.term === undefined)) return undefined
+    const prepare = batchUpdate(x, writer, columns, this.observer(x, 'update', columns))
+    if (prepare === undefined) return undefined
     const { registers } = writer.options
     const assigned = columns.map((n) => registers[n - 1])
     return (batch) => {
       const vectors = expressions!.map((one) => evaluateBatch(x, batch, one!))
       const before = new RenamedBatch(batch, rowRegisters, registers)
-      return prepare(rowKeys(this.input, batch, key), before, before.with(assigned, vectors))
+      const after = withGenerated(x, writer, before.with(assigned, vectors), columns)
+      return this.passes(x, after, policies) ? prepare(rowKeys(this.input, batch, key), before, after) : declinedBatch
     }
   }
 
   /** @param decided the locked row as BEFORE triggers have left it, where they have run already */
   *write(x: Execution, decided?: Value[]): Writing<boolean> {
-    const {
-      writer,
-      key: keyRegister,
-      recheck,
-      columns,
-      rowRegisters,
-      returning,
-      triggers,
-      checks,
-      policies,
-      keeper,
-    } = this.options
+    const { writer, key: keyRegister, recheck, columns, rowRegisters, triggers, policies } = this.options
     const key: Uint8Array = x.r[keyRegister]
     if (decided === undefined) {
       if (writer.locks && !(yield* lockFound(x, key, forNoKeyUpdate, recheck))) return false
@@ -589,12 +686,7 @@ export class Update extends Write<ChangeOptions> {
     if (policies === undefined) yield* writer.completing(x, values, before, columns)
     else yield* this.completeUnder(policies, x, values, before, columns)
     yield* writer.update(x, key, before, values, columns)
-    this.checkForeignKeys(x, before, values)
-    if (keeper !== undefined) yield* keeper.keep(x, 'update', before, values)
-    if (triggers !== undefined) yield* triggers.after(x, 'update', before, values, columns)
-    if (checks !== undefined) yield* this.checkViews(x, values)
-    if (returning !== undefined) this.showWritten(x, values, this.keyAfter(x, key, before, values))
-    return true
+    return yield* this.finishRow(x, this.keyAfter(x, key, before, values), before, values, columns)
   }
   protected events() {
     return [{ event: 'update' as const, columns: this.options.columns }]
@@ -629,8 +721,8 @@ export class Delete extends Write<ChangeOptions> {
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { writer, writerOf, rowRegisters, key } = this.options
-    const prepare = this.isUnobserved && batchDeletion(x, writer, writerOf)
+    const { writer, rowRegisters, key } = this.options
+    const prepare = this.computesAhead('delete') && batchDeletion(x, writer, this.observer(x, 'delete'))
     if (!prepare) return undefined
     return (batch) =>
       prepare(rowKeys(this.input, batch, key), new RenamedBatch(batch, rowRegisters, writer.options.registers))
@@ -638,9 +730,9 @@ export class Delete extends Write<ChangeOptions> {
 
   /** Begins when it is called (../settled.ts). Most rows need no generator. */
   write(x: Execution): Writing<boolean> {
-    const { writer, key: keyRegister, recheck, rowRegisters, triggers, keeper, moves } = this.options
+    const { writer, key: keyRegister, recheck, rowRegisters, triggers } = this.options
     const key: Uint8Array = x.r[keyRegister]
-    if (triggers !== undefined || keeper !== undefined || moves || !writer.locks) return this.#write(x, key)
+    if (triggers !== undefined || !writer.locks) return this.#write(x, key)
     const locking = lockFound(x, key, forUpdate, recheck)
     const locked = resultIfSettled(locking)
     if (locked === undefined) return this.#write(x, key, locking)
@@ -649,19 +741,17 @@ export class Delete extends Write<ChangeOptions> {
     this.noteVersion(x, 'old')
     this.noteVersion(x, 'new', false)
     const deleting = writer.delete(x, key, before)
-    if (resultIfSettled(deleting) === undefined) return this.#finishRow(x, deleting, before)
-    this.checkForeignKeys(x, before, undefined)
-    return settled(true)
+    if (resultIfSettled(deleting) === undefined) return this.#afterDeleting(x, deleting, key, before)
+    return this.finishRow(x, key, before, undefined)
   }
 
-  *#finishRow(x: Execution, deleting: Writing, before: readonly Value[]): Writing<boolean> {
+  *#afterDeleting(x: Execution, deleting: Writing, key: Uint8Array, before: readonly Value[]): Writing<boolean> {
     yield* deleting
-    this.checkForeignKeys(x, before, undefined)
-    return true
+    return yield* this.finishRow(x, key, before, undefined)
   }
 
   *#write(x: Execution, key: Uint8Array, locking?: Writing<boolean>): Writing<boolean> {
-    const { writer, recheck, rowRegisters, triggers, keeper, moves } = this.options
+    const { writer, recheck, rowRegisters, triggers } = this.options
     if (writer.locks && !(yield* locking ?? lockFound(x, key, forUpdate, recheck))) return false
     if (writer.wrote(x, key, 'deleted')) return false
     const before = rowIn(x, rowRegisters)
@@ -672,11 +762,7 @@ export class Delete extends Write<ChangeOptions> {
       if (kept === undefined || writer.wrote(x, key, 'deleted')) return false
     }
     yield* writer.delete(x, key, before)
-    if (moves) markMoved(x, key, 'partition')
-    else this.checkForeignKeys(x, before, undefined)
-    if (keeper !== undefined) yield* keeper.keep(x, moves ? 'update' : 'delete', before, undefined)
-    if (triggers !== undefined) yield* triggers.after(x, 'delete', before, undefined)
-    return true
+    return yield* this.finishRow(x, key, before, undefined)
   }
   protected events() {
     return [{ event: 'delete' as const }]

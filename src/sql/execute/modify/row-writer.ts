@@ -114,14 +114,19 @@ export class RowWriter {
     return this.deletesByKey && !this.#deletionWaits && this.options.triggers === undefined
   }
 
-  /** Whether the batch writer may stand in for this one, as far as the table's method, triggers and indexes decide. */
+  /** Whether the batch writer may stand in for this one, as far as the table's method and indexes decide. */
   get takesBatches(): boolean {
-    const { indexes, unordered, exclusions, triggers } = this.options
+    const { indexes, unordered, exclusions } = this.options
     const isPlain = ({ access, inputs, suspends }: CompiledIndex): boolean =>
       access.info.build === undefined && !suspends && inputs.every((n) => n > 0)
     const all = [...indexes, ...unordered.map(({ index }) => index)]
     if (!knobs.batchExecution || !this.deletesByKey || !this.locks) return false
-    return triggers === undefined && exclusions.length === 0 && all.every(isPlain)
+    return exclusions.length === 0 && all.every(isPlain)
+  }
+
+  /** Whether `findConflict` reports every row that has one of the unique keys. A table method may let expired rows give way. */
+  get conflictsByKey(): boolean {
+    return true
   }
 
   /** Rows are locked before they are changed. */

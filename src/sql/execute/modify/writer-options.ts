@@ -33,6 +33,15 @@ export interface CompiledCheck {
   readonly expression: Expression
 }
 
+export interface GeneratedColumn {
+  /** The attribute number. */
+  readonly column: number
+  readonly value: RowEval
+  /** The same value, for a batch. */
+  readonly expression: Expression
+  readonly inputs: Inputs
+}
+
 export interface WriterOptions {
   readonly access: TableAccess
   /** Register of each column by attribute number − 1, for checks, generated columns and index expressions. */
@@ -51,8 +60,7 @@ export interface WriterOptions {
   readonly isRecorded?: boolean
   /** Set if row security lets a write without locks change only some existing rows: the columns outside the key that decide. */
   readonly policyColumns?: readonly number[] | undefined
-  /** Generated columns by attribute number. */
-  readonly generated: readonly { readonly column: number; readonly value: RowEval; readonly inputs: Inputs }[]
+  readonly generated: readonly GeneratedColumn[]
   readonly triggers: TableTriggers | undefined
   /** Of a partition: whether a row belongs in it. */
   readonly belongs: ((x: Execution, values: readonly Value[]) => boolean) | undefined

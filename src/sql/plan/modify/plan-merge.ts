@@ -23,6 +23,7 @@ import { type InsertInto, memberChange, partitionInsert } from './member-change-
 import {
   addReturnedUses,
   compileDefault,
+  effectsOf,
   prepareCascades,
   recheckOf,
   registerOf,
@@ -79,7 +80,7 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
   const of = writerOf(scope)
   for (const { oid } of withKeysOfTheirOwn(access, members)) prepareCascades(scope, of, oid)
   const { triggers } = writer.options
-  const { computations, outputs, versions } = returningOf(scope, modify.returning)
+  const { computations, outputs, versions, returned } = returningOf(scope, modify.returning)
   addReturnedUses(uses, { computations, outputs, versions })
   const common = {
     writer,
@@ -93,6 +94,8 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
     ...versionRegisters(scope),
     returning: computations,
     versions,
+    returned,
+    hasEffects: effectsOf(scope),
     rowRegisters,
     uses,
   }

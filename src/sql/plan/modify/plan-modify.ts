@@ -26,7 +26,7 @@ import type { Computation } from '../../execute/operators/basic.ts'
 import { BatchedScan } from '../../execute/scan/batched-scan.ts'
 import { RowDecoder } from '../../execute/scan/decoder.ts'
 import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
-import { registerExpression } from '../../execute/vector/term.ts'
+import { constantExpression, registerExpression } from '../../execute/vector/term.ts'
 import { type VersionRegisters, xmaxColumn, xminColumn } from '../../execute/version-columns.ts'
 import type { Expr, Modify, Query, Target } from '../../query.ts'
 import { generatesUniqueValues } from '../cluster-planning.ts'
@@ -104,11 +104,16 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
   ]
   const generated = descriptor.columns
     .filter((c) => !c.dropped && c.generated !== undefined)
-    .map((c) => ({
-      column: c.number,
-      value: c.virtual ? () => null : oncePerRow(on(converted(scope, c.generated!, c.type, c.typmod))),
-      inputs: inputsOf(c.generated!),
-    }))
+    .map((c) => {
+      const expression = c.virtual ? undefined : on(converted(scope, c.generated!, c.type, c.typmod))
+      const value = expression === undefined ? () => null : oncePerRow(expression)
+      return {
+        column: c.number,
+        value,
+        expression: expression ?? constantExpression(null),
+        inputs: inputsOf(c.generated!),
+      }
+    })
   const triggers = compileTriggers(scope.builder, descriptor)
   const { context } = scope.builder
   const belongs = partitionTest(context.names.catalog, descriptor, context.types, keyCompiler(scope.builder))
@@ -222,7 +227,7 @@ export function returningOf(
   scope: PlanScope,
   returning: readonly Target[] | undefined,
   targetRegister = (column: number): number => scope.register(scope.query.modify!.target, column),
-): { computations: Computation[] | undefined; outputs: number[]; versions?: RowVersions } {
+): { computations: Computation[] | undefined; outputs: number[]; versions?: RowVersions; returned?: Set<number> } {
   if (returning === undefined) return { computations: undefined, outputs: [] }
   const computations: Computation[] = []
   const { entries, command } = scope.query
@@ -240,7 +245,15 @@ export function returningOf(
     const read = source?.kind === 'registers' ? [...source.byColumn] : []
     return read.map(([column, to]) => ({ to, from: column === rowPresence ? undefined : targetRegister(column) }))
   }
-  return { computations, outputs, versions: hasVersions ? { old: copyOf('old'), new: copyOf('new') } : undefined }
+  const versions = hasVersions ? { old: copyOf('old'), new: copyOf('new') } : undefined
+  const returned = new Set(versions?.new.flatMap(({ from }) => from ?? []))
+  addReturnedUses(returned, { computations, outputs, versions })
+  return { computations, outputs, versions, returned }
+}
+
+/** See `ModifyOptions.hasEffects`. The answer is final once the statement is planned. */
+export function effectsOf({ builder }: PlanScope): () => boolean {
+  return () => builder.calls.effects > 0 || builder.callsVolatileRoutine
 }
 
 /** Adds the registers that RETURNING needs from the input. */
@@ -264,6 +277,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const { targets, hasSrf } = scope.query
   const exprs = targets.map((t) => t.expr)
   const input = hasSrf ? planSets(scope, from.operator, exprs) : from.operator
+  const isInputVolatile = scope.builder.callsVolatile
   setRel(scope, modify.target, new Rel(scope, modify.target, -1))
   const uses = new Set<number>()
   const byColumn = new Map<number, Compiled>()
@@ -277,7 +291,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const of = writerOf(scope)
   if (modify.conflict?.action === 'update') prepareCascades(scope, of, modify.relation)
   const conflict = modify.conflict === undefined ? undefined : planConflict(scope, modify, access.descriptor)
-  const { computations, outputs, versions } = returningOf(scope, modify.returning)
+  const { computations, outputs, versions, returned } = returningOf(scope, modify.returning)
   const checks = viewChecks(scope, modify)
   const key = registerOf(scope, modify.target, rowKey)
   const policies = rowRules(scope, access.descriptor, 'a')
@@ -287,7 +301,11 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const sourceOf = (column: number): Expr =>
     targets[modify.columns.indexOf(column)]?.expr ??
     defaultOf(scope.builder.context, access.descriptor.columns[column - 1])
-  const { isOrderVisible } = scope.builder
+  const { builder } = scope
+  const hasEffects = effectsOf(scope)
+  // The statement's own values are drawn row by row, so only its input may not run ahead of a sequence.
+  const mayRunAhead = (): boolean =>
+    isInputVolatile ? !builder.isOrderVisible() : !hasEffects() && !builder.hasLockingClause
   const isLong = from.rows >= knobs.minBulkInsertRows
   const isBulk = knobs.bulkInsert && isLong
   if (isBulk) probe('bulkInsert')
@@ -306,11 +324,13 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       keeper,
       returning: computations,
       versions,
+      returned,
+      hasEffects,
       rowRegisters: writer.options.registers,
       uses,
       values: given,
       expressions: given === values && isLong ? row : undefined,
-      mayCollect: isLong && !hasWritingCte(scope) ? () => !isOrderVisible() : undefined,
+      mayCollect: isLong && !hasWritingCte(scope) ? mayRunAhead : undefined,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,
@@ -382,7 +402,7 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const of = writerOf(scope)
   const members = membersOf(scope, modify.target)
   for (const { oid } of withKeysOfTheirOwn(access, members)) prepareCascades(scope, of, oid)
-  const { computations, outputs, versions } = returningOf(scope, modify.returning)
+  const { computations, outputs, versions, returned } = returningOf(scope, modify.returning)
   addReturnedUses(uses, { computations, outputs, versions })
   const checks = viewChecks(scope, modify)
   const { columns } = modify
@@ -401,6 +421,8 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     keeper,
     returning: computations,
     versions,
+    returned,
+    hasEffects: effectsOf(scope),
     rowRegisters: row,
     uses,
     key,

@@ -70,7 +70,6 @@ export const readLeases = 'lattice.read_leases'
 export const counted: Readonly<Record<string, readonly [Unit, Scenario]>> = {
   [readLeases]: ['round trips', { request: 'show' }],
   dryRunPrefetch: ['round trips', { request: 'mine', readLeases: false }],
-  lockRuns: ['bytes', { request: 'all remarks', projects: 50 }],
   scanPushdown: ['bytes', { request: 'filtered count', readLeases: false }],
   heavyReads: ['bytes', { request: 'remarks by person', projects: 50, readLeases: false }],
   distributedPlans: ['bytes', { request: 'remarks by person', projects: 120, nodes: 4 }],

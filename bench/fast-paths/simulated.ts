@@ -23,7 +23,6 @@ export interface Scenario {
 const statement = (text: string): Request => ({ weight: 1, run: async (query) => void (await query(text)) })
 const directed: Record<string, Request> = {
   'remarks by person': statement('select name, count(*) from remark join person p on p.id = author group by 1'),
-  'all remarks': statement('update remark set body = body'),
   'filtered count': statement("select count(*) from remark where body < '1'"),
 }
 const requestsPerClient = 8

@@ -81,6 +81,7 @@ export const since = {
   commitPositions: 7,
   sequenceSites: 7,
   columnBlocks: 7,
+  lockBatches: 7,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

@@ -1,7 +1,7 @@
 /**
  * Batched access: how a statement reads and locks many remote keys with one request per node.
  *
- * An operator that knows its keys names them with `Transaction.want`. Any other work is done first as a dry run, in
+ * An operator that knows its keys names them with `Transaction.want` or `Prefetcher.announce`. Any other work is done first as a dry run, in
  * which the transaction records what it lacks instead of requesting it:
  *
  *   a read or scan   is recorded and throws `deferred`
@@ -37,6 +37,13 @@ export class RunState {
   bytes = 0
   /** The count of requests when a read barrier was passed. Those needed no dry runs. */
   barrierRequests = 0
+  /** The requests for locks that `Prefetcher.announce` has announced. */
+  announcedRequests = 0
+
+  /** The requests that dry runs may combine. */
+  get otherRequests(): number {
+    return this.requests - this.announcedRequests
+  }
 }
 
 /** The first `limit` entries of a span. */
@@ -44,6 +51,18 @@ export interface WantedScan {
   readonly span: Span
   readonly reverse?: boolean
   readonly limit: number
+}
+
+/** A row lock that a statement is about to take. */
+export interface KeyNeed {
+  /** An array of its own. */
+  readonly key: Uint8Array
+  readonly mode: number
+  /**
+   * What the statement asks next. `change`: whether the row has changed since the snapshot. `claim`: whether the key is unused.
+   * `upsert`: the same, and otherwise for its row. `read`: for the newest version. `lock`: nothing.
+   */
+  readonly use: 'change' | 'claim' | 'upsert' | 'read' | 'lock'
 }
 
 /** A dry run's read from outside the transaction's store. It resolves to the number of bytes read. */
@@ -73,11 +92,8 @@ export interface BatchedAccess {
    */
   beginLocking(quota?: number): void
   endLocking(): void
-  /**
-   * Locks rows in order with few requests, up to the first that needs a wait (partitions/locks/lock-runs.ts). Returns their count.
-   * @param ifUnchanged it also stops at a row that has changed since the snapshot
-   */
-  lockRun?(keys: readonly Uint8Array[], mode: number, ifUnchanged: boolean): Generator<Step, number, void>
+  /** See `Prefetcher.announce`. The result releases the locks that were not taken. */
+  wantLocks(list: () => Iterable<KeyNeed>): (() => void) | undefined
   /** Makes the next scan of the newest versions read again instead of using prefetched entries. */
   forgetScans(): void
 }

@@ -9,7 +9,7 @@
  * Not here: buffering an operator's rows (sql/execute/lookahead.ts), side effects (sql/execute/speculation.ts).
  */
 import { DbError, knobs, probe, ROW, type Step, WAIT, YIELD } from '../base/index.ts'
-import { abandoned, deferred, type RunState } from './batched-access.ts'
+import { abandoned, deferred, type KeyNeed, type RunState } from './batched-access.ts'
 import { rerunStatement } from './transaction.ts'
 import type { TransactionState } from './transaction-state.ts'
 
@@ -33,6 +33,8 @@ export interface PrefetchOptions<Task> {
   readonly single?: boolean
   /** The items may read from outside the store, which needs requests even where the store's reads do not. */
   readonly external?: boolean
+  /** The caller announces its locks, which saves work even on their leaseholder. */
+  readonly isEager?: boolean
 }
 
 export class Prefetcher<Task extends SlicedTask> {
@@ -42,6 +44,7 @@ export class Prefetcher<Task extends SlicedTask> {
   #quota: number | undefined
   #prefetching: Generator<Step, void, void> | undefined
   #isLocking = false
+  #releaseLocks: (() => void) | undefined
   #quiet = false
   /** The transaction's request count at the last call; -1 at the start of a window. */
   #requests = -1
@@ -65,6 +68,15 @@ export class Prefetcher<Task extends SlicedTask> {
     this.#patience = 1
   }
 
+  /**
+   * Names row locks that the window's items take, in their order. The first `lockRow`, `getLatest` or `newest` of one of the keys
+   * requests all later ones too, without a dry run (partitions/locks/lock-batch.ts).
+   * @param list is called at most once, and from within one of those calls only in a dry run
+   */
+  announce(list: () => Iterable<KeyNeed>): void {
+    if (this.#tx.run.mode === 'normal') this.#releaseLocks = this.#tx.batch!.wantLocks(list)
+  }
+
   /** Call before running an item. Returns ROW, or WAIT or YIELD to be called again. Dry runs overwrite registers. */
   before(task: Task, item: number): Step {
     const { run } = this.#tx
@@ -73,31 +85,21 @@ export class Prefetcher<Task extends SlicedTask> {
     const step = this.#prefetching?.next().value
     if (step !== undefined) return step
     this.#prefetching = undefined
-    this.#requests = run.requests
+    this.#requests = run.otherRequests
     return ROW
-  }
-
-  /** See `BatchedAccess.lockRun`. Call it between windows. */
-  *lockRun(task: Task, keys: readonly Uint8Array[], mode: number, ifUnchanged: boolean): Generator<Step, number, void> {
-    const steps = this.#tx.run.mode === 'normal' ? this.#tx.batch!.lockRun?.(keys, mode, ifUnchanged) : undefined
-    for (let step = steps?.next(); step !== undefined; step = steps!.next()) {
-      if (step.done) return step.value
-      task.blocker = this.#tx.blocker
-      yield step.value
-    }
-    return 0
   }
 
   /** Ends the window and releases the locks that it did not use. */
   finish(): void {
     this.#prefetching?.return()
-    this.#prefetching = undefined
+    this.#releaseLocks?.()
+    this.#prefetching = this.#releaseLocks = undefined
     if (this.#isLocking) this.#tx.batch!.endLocking()
     this.#isLocking = false
   }
 
   /** A lock wait, a snapshot refresh or the byte budget can leave the rest of a window without its data. */
-  #isDue({ requests, mode }: RunState): boolean {
+  #isDue({ otherRequests: requests, mode }: RunState): boolean {
     if (!knobs.dryRunPrefetch) return false
     if (this.#requests < 0) return !this.#quiet || mode === 'dry'
     return this.#requests !== requests && ++this.#misses >= this.#patience
@@ -107,7 +109,7 @@ export class Prefetcher<Task extends SlicedTask> {
     probe('dryRunPrefetch')
     const { run } = this.#tx
     const batch = this.#tx.batch!
-    const { requests, bytes } = run
+    const { otherRequests: requests, bytes } = run
     if (this.#options.locking && !this.#isLocking) batch.beginLocking(this.#quota)
     this.#isLocking = this.#options.locking
     const maxLocks = (batch.prefetchedLocks ?? 0) + knobs.spareLocks
@@ -125,7 +127,7 @@ export class Prefetcher<Task extends SlicedTask> {
       }
       items = batch.mispredicted ? stopped.concat(assumed).sort((a, b) => a - b) : stopped
     }
-    const fetched = run.requests > requests
+    const fetched = run.otherRequests > requests
     this.#quiet = !fetched && this.#count - from >= knobs.quietPrefetchItems
     // Unless the last prefetch has served most items since, the intervals double, which bounds the repeated dry runs.
     const hasServed = fetched && from - this.#lastFrom >= 4 * this.#patience

@@ -167,7 +167,7 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   prefetcher<Task extends SlicedTask>(options: PrefetchOptions<Task>): Prefetcher<Task> | undefined {
     const { requests, barrierRequests, mode } = this.run
     const hasReadOutside = options.external === true && requests > barrierRequests && mode === 'normal'
-    const access = hasReadOutside ? undefined : options.locking ? 'lock' : 'read'
+    const access = hasReadOutside || options.isEager ? undefined : options.locking ? 'lock' : 'read'
     return this.isRemote(access) ? new Prefetcher(this, options) : undefined
   }
 

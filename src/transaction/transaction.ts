@@ -82,7 +82,7 @@ export interface Transaction {
    * @param since for a key that its writers do not lock: a version fetched at or after this timestamp is recent enough
    */
   getLatest(key: Uint8Array, since?: Timestamp): Step
-  /** Returns the timestamp of the newest committed version, deletions included, or -1 for WAIT. */
+  /** Returns the timestamp of the newest committed version, deletions included, or -1 for WAIT. One within the snapshot may be overstated. */
   newest(key: Uint8Array, since?: Timestamp): Timestamp
   /** Scans at the snapshot, with earlier statements' writes. */
   cursor(span: Span, options?: ScanOptions): EngineCursor

@@ -1,10 +1,9 @@
-/** Batches of foreign key checks and lock runs leave the rows, errors and locks that the same work leaves row by row. */
+/** Batches of foreign key checks leave the rows, errors and locks that the same work leaves row by row. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { knobs, setKnobs, storageOfKey, WAIT } from '../../src/base/index.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
 import { simCluster } from '../../src/testing/index.ts'
-import { RowLocks } from '../../src/transaction/partitions/locks/row-locks.ts'
 import { StandaloneTransaction } from '../../src/transaction/standalone-transaction.ts'
 import { until } from '../wait.ts'
 import { gateway, splitAround } from './gateway/placement.ts'
@@ -25,12 +24,11 @@ function beginning(db: Db, isolation: string): Begin {
 const small = {
   minKeyBatchChecks: 4,
   minRemoteKeyBatchChecks: 4,
-  rowsBeforeLockRuns: 0,
   minDistinctParentChecks: 2,
   explicitRowLocks: 16,
-  maxLockRunRows: 50,
+  prefetchWindowRows: 50,
 }
-const general = { keyBatches: false, lockRuns: false, minDistinctParentChecks: 1e9 }
+const general = { keyBatches: false, minDistinctParentChecks: 1e9 }
 
 const schema = `create table box (id int primary key, code text unique);
   create table part (id int primary key, box bigint references box on delete cascade, k int, body text);
@@ -205,39 +203,12 @@ test('a cascade reads its rows if they have large values, or have changed', asyn
   assert.equal(await reached('indexOnlyCascades', () => s.admin.query('delete from box')), 0)
 })
 
-test('batches and lock runs at a gateway, with split tables', async (t) => {
+test('batches at a gateway, with split tables', async (t) => {
   setKnobs(small)
   t.after(() => setKnobs())
   await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
   const db = cluster.connect(gateway)
   await db.script(schema)
   await splitAround(cluster, [['box', 30], ['part', 100], ['label']])
-  await compare(() => db.begin(), ['keyBatches', 'lockRuns'])
-})
-
-test('a lock run stops at a locked or changed row, and spares the leaseholder a request per row', async (t) => {
-  setKnobs({ rowsBeforeLockRuns: 0 })
-  t.after(() => setKnobs())
-  await using cluster = await simCluster({ nodes: 3, seed: 2, callTimeout: '10m' })
-  const [db, other] = [cluster.connect(gateway), cluster.connect(1)]
-  await db.script(
-    'create table t (id int primary key, n int); insert into t select g, 0 from generate_series(1, 3000) g',
-  )
-  await splitAround(cluster, [['t', 1500]])
-  const single = t.mock.method(RowLocks.prototype, 'lockNow').mock
-  assert.equal(await reached('lockRuns', () => db.query('update t set n = 1')), 4)
-  assert.ok(single.callCount() < 30, `${single.callCount()} single locks`)
-
-  await using holder = await other.begin()
-  await holder.query('update t set n = 10 where id in (700, 2500)')
-  const updated = db.query('update t set n = n + 1')
-  await cluster.advance('1s')
-  const free = await holder.query('select min(id) from (select id from t where id < 1000 for update skip locked) s')
-  assert.deepEqual(free.rows, [{ min: 700 }])
-  await other.query('update t set n = 20 where id = 2400')
-  await cluster.advance('1s')
-  await holder.commit()
-  await updated
-  await cluster.transferLeader('t', 1)
-  assert.deepEqual((await db.query('select sum(n)::int from t')).rows, [{ sum: 2 * 2997 + 43 }])
+  await compare(() => db.begin(), ['keyBatches', 'lockBatch'])
 })

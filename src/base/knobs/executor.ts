@@ -20,14 +20,6 @@ export const executorKnobs = {
   minDistinctParentChecks: threshold(32, 0, 1e9),
   /** The memory for those keys. */
   maxQueuedParentBytes: threshold(4 << 20, 200),
-  /** In a cluster, one request locks many rows without returning their versions. */
-  lockRuns: fastPath(),
-  /** A statement locks this many rows by prefetching first, which reaches all leaseholders in one round trip. */
-  rowsBeforeLockRuns: threshold(1024, 0, 2),
-  /** Rows that need more runs than this are locked by prefetching. */
-  maxLockRunsPerWindow: threshold(4, 3, 1),
-  /** Rows that a batch of foreign key checks locks with one request. */
-  maxLockRunRows: threshold(1024, 3),
   /** A statement's later constraint checks and AFTER triggers are packed into blocks outside the heap. */
   maxUnpackedChecks: threshold(65_536, 0, 3),
   /** REFRESH … CONCURRENTLY stages all of a view's rows again if more change, because single changes stay in memory until the commit. */
@@ -203,7 +195,6 @@ export const executorProbes = [
   'batchWrites',
   'batchDeclined',
   'keyBatches',
-  'lockRuns',
   'neighbourSearchAbandoned',
   'packedChecks',
   'postingLists',

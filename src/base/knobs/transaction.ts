@@ -57,6 +57,8 @@ export const transactionKnobs = {
   leaseChecksPerSpan: threshold(7, 1),
   /** A worker needs a read barrier to pin a span over more partitions. */
   pinnedPartitions: threshold(8, 1),
+  /** Fewer rows send their locks in the request of their dry runs, instead of in one of their own. */
+  minAnnouncedLocks: threshold(32, 1, 2),
   /** Prefetched locks that may await their release. */
   spareLocks: threshold(32_768, 2),
   /** Writes, or row locks, that a partial rollback undoes in one step. */
@@ -190,6 +192,7 @@ export const transactionProbes = [
   'formerLeaderAwaited',
   'lapsedLeaseOffersLocks',
   'largeCommit',
+  'lockBatch',
   'lockingRead',
   'manyLocksValidated',
   'optimisticCommitFailed',

@@ -30,7 +30,7 @@ export interface LookaheadOptions {
   quota?(): number
   /** Rows to add to the first window. */
   extraRows?(): number
-  /** Set if each row's work locks the key in this register, and waits for no other lock. */
+  /** Set if each row's work locks the key in this register. */
   readonly rowLock?: { readonly register: number; readonly mode: number } | undefined
 }
 
@@ -50,12 +50,8 @@ export class Lookahead extends OneInput {
   /** The next row to return, or -1 while the window fills. */
   #at = -1
   #windows = 0
-  /** The rows of all windows so far. */
-  #passed = 0
   /** The execution's counters when the window began to fill. */
   #callsBefore: Pick<Execution, 'volatileCalls' | 'tableCalls'> | undefined
-  /** Set while the window's rows are being locked. */
-  #locking: DryRun | undefined
   #ended = false
   #stopped = false
   /** The input's error, raised after the rows before it. */
@@ -75,7 +71,7 @@ export class Lookahead extends OneInput {
   override open(x: Execution): void {
     this.#clear()
     this.#prefetcher = this.isBypassed ? undefined : x.tx.prefetcher(this.#prefetch)
-    this.#windows = this.#passed = 0
+    this.#windows = 0
     this.#ended = false
     this.#stopped = this.isBypassed
     this.#failure = undefined
@@ -132,12 +128,7 @@ export class Lookahead extends OneInput {
       this.#at = 0
       this.#windows++
       prefetcher.start(this.#count * work.length, this.#options.quota?.())
-      this.#locking = this.#lockRows(x, prefetcher)
-    }
-    if (this.#locking !== undefined) {
-      const { done, value } = this.#locking.next()
-      if (!done) return value
-      this.#locking = undefined
+      this.#announce(prefetcher)
     }
     const step = prefetcher.before(x, this.#at * work.length)
     if (step !== ROW) return step
@@ -177,17 +168,12 @@ export class Lookahead extends OneInput {
     return END
   }
 
-  #lockRows(x: Execution, prefetcher: Prefetcher<Execution>): DryRun | undefined {
+  #announce(prefetcher: Prefetcher<Execution>): void {
     const { rowLock } = this.#options
-    const before = this.#passed
-    this.#passed += this.#count
-    if (rowLock === undefined || before < knobs.rowsBeforeLockRuns) return undefined
+    if (rowLock === undefined || this.#count < knobs.minAnnouncedLocks) return
     const at = this.#registers!.indexOf(rowLock.register)
-    return prefetcher.lockRun(
-      x,
-      this.#rows.slice(0, this.#count).map((row) => row[at]),
-      rowLock.mode,
-      true,
+    prefetcher.announce(() =>
+      this.#rows.slice(0, this.#count).map((row) => ({ key: row[at], mode: rowLock.mode, use: 'change' })),
     )
   }
 
@@ -231,7 +217,7 @@ export class Lookahead extends OneInput {
 
   #clear(): void {
     this.#prefetcher?.finish()
-    this.#callsBefore = this.#locking = undefined
+    this.#callsBefore = undefined
     this.#count = 0
     if (this.#draws.length > 0) this.#draws = []
     this.#bytes = 0

@@ -106,29 +106,15 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     return (this.#inserts ??= new UnlockedInserts(this))
   }
 
-  #keepHistory(since: Timestamp): void {
+  /** Keeps the versions that the commit needs to validate something from this timestamp on. */
+  keepHistory(since: Timestamp): void {
     this.#validatedSince = Math.min(this.#validatedSince, since)
   }
 
   /** Records the response to a granted row lock. */
   noteLockedVersion(text: string, key: Uint8Array, { at, timestamp }: LockAnswer): void {
-    this.#keepHistory(at)
+    this.keepHistory(at)
     if (this.tails !== undefined && timestamp > (this.tailOf(key)?.at ?? maxTimestamp)) this.#unlocked.locked.add(text)
-  }
-
-  /** Whether `lockRow` asks the leaseholder for the key's lock. */
-  isLockedByRequest(key: Uint8Array): boolean {
-    return !this.#hasReadStale && !this.isMade(key) && this.tailOf(key) === undefined
-  }
-
-  /** Records a lock of a run (lock-runs.ts). Returns its id, or -1 if the transaction has held it before. */
-  noteRunLock(key: Uint8Array, mode: number, at: Timestamp): number {
-    const { rowLocks } = this
-    const id = rowLocks.intern(key)
-    if (rowLocks.mode(id) >= mode) return -1
-    this.#keepHistory(at)
-    this.noteLock(id, mode, at)
-    return id
   }
 
   protected nextStatement(): void {
@@ -306,7 +292,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
       this.fixSnapshot(true) === WAIT
     )
       return -1
-    return this.locks.runs?.newest(key) || (this.locks.latest(key, since, false)?.timestamp ?? -1)
+    return this.locks.latest(key, since, false)?.timestamp ?? -1
   }
 
   protected scanSnapshot(span: Span, reverse: boolean, program: ScanProgram | undefined): EngineCursor {
@@ -320,7 +306,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     if (this.isMade(start) && !this.#fences.has(keyText(start, 0, 4))) cursor.close()
     // Unreachable nodes have not been locked out of the table, and may commit rows that the scan missed.
     if (isLocked && this.run.mode !== 'dry') {
-      this.#keepHistory(this.store.clock.next() - uncertaintyMicros)
+      this.keepHistory(this.store.clock.next() - uncertaintyMicros)
       this.#relied.push({ start, end, read: cursor.read, tableLocks: this.tableLockCount })
     }
     return { cursor, read: cursor.read }
@@ -329,7 +315,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   protected override relyOnSnapshot(spans: readonly Span[]): void {
     const { at, chosenBy } = this.current
     if (chosenBy === 0) return
-    this.#keepHistory(at)
+    this.keepHistory(at)
     for (const span of spans) this.#relied.push({ ...span, read: { at }, tableLocks: this.tableLockCount })
   }
 
@@ -396,7 +382,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     const start = successor(storageEnd(storage - 1))
     if (storage === 0 || this.isMade(start)) return ROW
     lock.rows ??= { start, end: rowsEnd(storage), at: lock.at }
-    this.#keepHistory(lock.at)
+    this.keepHistory(lock.at)
     return ROW
   }
 

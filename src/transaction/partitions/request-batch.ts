@@ -1,11 +1,11 @@
 /** The gateway's side of batched access: collects reads, scans and locks, and sends one request to each leaseholder. */
 
-import { knobs, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { knobs, ROW, type Step, since, type Timestamp, WAIT } from '../../base/index.ts'
 import { keySpan } from '../../replication/index.ts'
-import { type BatchedAccess, deferred, type WantedFetch, type WantedScan } from '../batched-access.ts'
+import { type BatchedAccess, deferred, type KeyNeed, type WantedFetch, type WantedScan } from '../batched-access.ts'
 import type { ByteCache } from './byte-cache.ts'
 import type { ClusterTransaction } from './cluster-transaction.ts'
-import { GatewayRuns } from './locks/gateway-runs.ts'
+import { lockBatchRequests } from './locks/lock-batch.ts'
 import { type Page, pageName } from './reads/cluster-cursor.ts'
 import { firstScannedKey } from './reads/scan-part.ts'
 import type { Snapshot } from './reads/snapshot.ts'
@@ -113,10 +113,9 @@ export class RequestBatch implements BatchedAccess {
     this.#transaction.locks.end()
   }
 
-  lockRun(keys: readonly Uint8Array[], mode: number, ifUnchanged: boolean): Generator<Step, number, void> {
-    const { locks } = this.#transaction
-    locks.runs ??= new GatewayRuns(this.#transaction)
-    return locks.runs.lock(keys, mode, ifUnchanged)
+  wantLocks(list: () => Iterable<KeyNeed>): (() => void) | undefined {
+    const { store, locks } = this.#transaction
+    return store.versionGate.allows(since.lockBatches) ? locks.announce(list) : undefined
   }
 
   forgetScans(): void {
@@ -142,7 +141,8 @@ export class RequestBatch implements BatchedAccess {
     // A caller that finds its items cached does not come back for the result, so the first one may be an earlier fetch's.
     while (this.#wanted !== undefined || pending.byName.has('batch'))
       if (pending.get('batch', () => this.#send()) === undefined) return WAIT
-    return ROW
+    // A dry run has started these by itself.
+    return pending.byName.has(lockBatchRequests) && !pending.get(lockBatchRequests, async () => {}) ? WAIT : ROW
   }
 
   async #send(): Promise<void> {
@@ -215,7 +215,7 @@ export class RequestBatch implements BatchedAccess {
       const lock = answer.locks[i]
       if (lock === undefined) this.mispredicted ||= quota === undefined
       else {
-        locks.prefetched(wanted, lock, epoch)
+        locks.prefetched(wanted.text, wanted.mode, lock, epoch)
         this.mispredicted ||= wanted.assumedAbsent ? lock.value !== undefined : at > 0 && lock.timestamp > at
       }
     })

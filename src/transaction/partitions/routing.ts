@@ -11,7 +11,7 @@
 
 import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
-import { block, type Codec, flag, i64, listOf, maybe, nothing, u16, u32 } from '../../encoding/codec.ts'
+import { block, type Codec, flag, i64, listOf, maybe, nothing, struct, u16, u32, varint } from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
@@ -22,6 +22,7 @@ import {
   batchRequest,
   commitRequest,
   handoverRequest,
+  leaseId,
   lockAnswer,
   lockRequest,
   outcomeRequest,
@@ -42,13 +43,13 @@ import {
 import { chunkEntry } from './commit/chunks.ts'
 import { anchorEntry, recordEntry } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
-import { lockRunRequest, lockRunResponse, serveLockRun } from './locks/lock-runs.ts'
+import { lockBatchRequest, lockBatchResponse, serveLockBatch } from './locks/serve-lock-batch.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './reads/feed-service.ts'
 import { clockReading } from './reads/leased-spans.ts'
 import { barrierRequest, barrierResponse, serveBarrier } from './reads/read-barrier.ts'
 import { tokenRequest, tokenResponse } from './recovery/token-records.ts'
-import type { ReleaseRequest } from './requests.ts'
+import { noLease, type ReleaseRequest } from './requests.ts'
 import { serveBatch } from './serve-batch.ts'
 
 /** How long a statement waits for a partition to have a leaseholder. */
@@ -123,8 +124,11 @@ export const unlockOperation = operation(28, unlockRequest, flag, (at, r) => at.
 export const clockOperation = operation(29, maybe(block), clockReading, (at, key) => at.leasedSpans.read(key))
 export const retakeOperation = operation(30, retakeRequest, retakeResponse, (at, r) => at.handover.retake(r))
 export const recallOperation = operation(31, block, nothing, (at, route) => at.handover.onRecall(decodeRoute(route)))
-export const lockRunOperation = operation(40, lockRunRequest, lockRunResponse, serveLockRun)
+// ROLLING UPGRADES: a gateway from before `since.lockBatches` takes this response for an empty run of locks, and prefetches them.
+const emptyRun = struct({ count: varint, node: u32, lease: leaseId, at: i64 })
+operation(40, nothing, emptyRun, ({ host }) => ({ count: 0, node: host.nodeId, lease: noLease, at: 0 }))
 export const tokenOperation = operation(41, tokenRequest, tokenResponse, (at, r) => at.tokens.search(r))
+export const lockBatchOperation = operation(42, lockBatchRequest, lockBatchResponse, serveLockBatch)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 /** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */

@@ -23,6 +23,8 @@ export type RelayedCall =
   | readonly ['close', cursor: number]
   | readonly ['wantRead', key: string]
   | readonly ['wantScan', scan: RelayedScan, limit: number]
+  | readonly ['wantLocks', id: number, locks: readonly (readonly [key: string, mode: number])[]]
+  | readonly ['releaseLocks', id: number]
   | readonly ['beginLocking', quota: number | undefined]
   | readonly ['endLocking' | 'forgetScans' | 'flush']
   | readonly ['fixSnapshot', now: boolean]

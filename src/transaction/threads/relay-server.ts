@@ -1,7 +1,7 @@
 /** Makes the calls of a worker's transaction (relayed-transaction.ts) on its mirror, on a cluster node's ordering thread. */
 import { DbError, END, knobs, probe, ROW, type Step, WAIT } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
-import { abandoned, deferred } from '../batched-access.ts'
+import { abandoned, deferred, type KeyNeed } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
 import type { ClusterTransaction } from '../partitions/cluster-transaction.ts'
 import { isFinalHere } from '../partitions/reads/final-here.ts'
@@ -29,6 +29,7 @@ export class RelayServer {
   readonly #postedViews: () => number
   readonly #snapshots = new Map<number, Snapshot>()
   readonly #cursors = new Map<number, EngineCursor>()
+  readonly #lockBatches = new Map<number, (() => void) | undefined>()
   #request = 0
 
   /** @param postedViews returns the number of the engine's views that the worker has been sent */
@@ -64,6 +65,8 @@ export class RelayServer {
   #closeCursors(): void {
     for (const cursor of this.#cursors.values()) cursor.close()
     this.#cursors.clear()
+    for (const release of this.#lockBatches.values()) release?.()
+    this.#lockBatches.clear()
   }
 
   #snapshotOf({ snapshot: id, isolation }: RelayRequest): Snapshot {
@@ -173,10 +176,19 @@ export class RelayServer {
       this.#cursors.delete(call[1])
     } else if (call[0] === 'wantRead') batch.wantRead(textKey(call[1]))
     else if (call[0] === 'wantScan') batch.wantScan({ span: spanOf(call[1]), reverse: call[1].reverse, limit: call[2] })
-    else if (call[0] === 'beginLocking') batch.beginLocking(call[1])
+    else if (call[0] === 'wantLocks') this.#wantLocks(call)
+    else if (call[0] === 'releaseLocks') {
+      this.#lockBatches.get(call[1])?.()
+      this.#lockBatches.delete(call[1])
+    } else if (call[0] === 'beginLocking') batch.beginLocking(call[1])
     else if (call[0] === 'endLocking') batch.endLocking()
     else if (call[0] === 'forgetScans') batch.forgetScans()
     else tx.forgetRequests()
+  }
+
+  #wantLocks([, id, locks]: RelayedCall & { 0: 'wantLocks' }): void {
+    const list = (): KeyNeed[] => locks.map(([text, mode]) => ({ key: textKey(text), mode, use: 'read' }))
+    this.#lockBatches.set(id, this.tx.batch.wantLocks(list))
   }
 
   #found(step: Step): Result {

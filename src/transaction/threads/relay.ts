@@ -1,6 +1,6 @@
 /** Sends a worker's calls to the mirror transaction, one at a time, and adapts the responses to the WAIT protocol. */
 import { knobs, leaveWorker, probe } from '../../base/index.ts'
-import { abandoned, deferred } from '../batched-access.ts'
+import { abandoned, deferred, type KeyNeed } from '../batched-access.ts'
 import { rerunStatement } from '../transaction.ts'
 import type { RelayedCall, RelayRequest, RelayResponse } from './relay-protocol.ts'
 import { RelayedSnapshot } from './relayed-snapshot.ts'
@@ -92,6 +92,14 @@ export class Relay {
   peek(name: string): RelayResponse['step'] | 'error' | undefined {
     const result = this.#results.size === 0 ? undefined : this.#results.get(this.#idOf(name))
     return result && ('error' in result ? 'error' : result.step)
+  }
+
+  /** See `Prefetcher.announce`. Each lock is a call of its own. */
+  wantLocks(needs: readonly KeyNeed[]): () => void {
+    if (this.#calls + needs.length > maxCalls && !this.#link.isStreaming) throw leaveWorker
+    const id = ++this.#lastId
+    this.tell(['wantLocks', id, needs.map(({ key, mode }) => [this.tx.text(key), mode])])
+    return () => this.tell(['releaseLocks', id])
   }
 
   /** Sends a call that has no result. */

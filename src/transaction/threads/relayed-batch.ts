@@ -1,6 +1,6 @@
 /** Batched access on a cluster node's worker thread. The mirror transaction collects the items and sends the requests. */
 import { leaveWorker, ROW, type Step, WAIT } from '../../base/index.ts'
-import { type BatchedAccess, deferred, type WantedScan } from '../batched-access.ts'
+import { type BatchedAccess, deferred, type KeyNeed, type WantedScan } from '../batched-access.ts'
 import type { Relay } from './relay.ts'
 import type { RelayResponse } from './relay-protocol.ts'
 import { relayedScan } from './relayed-cursor.ts'
@@ -60,6 +60,10 @@ export class RelayedBatch implements BatchedAccess {
 
   endLocking(): void {
     this.#relay.tell(['endLocking'])
+  }
+
+  wantLocks(list: () => Iterable<KeyNeed>): () => void {
+    return this.#relay.wantLocks([...list()])
   }
 
   forgetScans(): void {

@@ -8,7 +8,7 @@
  * A batch neither waits for a row lock nor raises a violation. If it would have to, it leaves all its checks to foreign-keys.ts,
  * which runs them in order. Only rows without triggers are deleted here, and their own checks are queued in that order too.
  */
-import { END, knobs, probe, ROW, type Step, thread, WAIT, YIELD } from '../../../base/index.ts'
+import { END, knobs, probe, ROW, type Step, since, thread, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
 import { ExternalSorter, maxKeyBytes, RunMerge } from '../../../storage/index.ts'
@@ -18,6 +18,7 @@ import type { Value } from '../../types/type.ts'
 import { awaited } from '../awaited.ts'
 import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
+import { lock } from '../modify/row-locks.ts'
 import type { RowWriter, Writing } from '../modify/row-writer.ts'
 import { childIndex } from '../scan/child-scan.ts'
 import { MergeLookup } from '../scan/merge-lookup.ts'
@@ -59,7 +60,13 @@ const noValue = new Uint8Array(0)
 /** Under SERIALIZABLE a batch could not give its locks back, and a worker thread validates only point reads. */
 export function mayBatch({ tx }: Execution, checks: number): boolean {
   if (checks < (tx.isRemote('lock') ? knobs.minRemoteKeyBatchChecks : knobs.minKeyBatchChecks)) return false
-  return knobs.keyBatches && tx.run.mode === 'normal' && tx.isolation !== 'serializable' && !thread.isWorker
+  return (
+    knobs.keyBatches &&
+    tx.store.versionGate.allows(since.lockBatches) &&
+    tx.run.mode === 'normal' &&
+    tx.isolation !== 'serializable' &&
+    !thread.isWorker
+  )
 }
 
 /** The result keeps nothing else of the batch alive. */
@@ -279,18 +286,17 @@ export class KeyBatch {
     for (let step = merge.current(); step !== END; step = merge.current()) {
       if (step === WAIT) yield* awaited(x, merge.ready())
       const keys: Uint8Array[] = []
-      for (; keys.length < knobs.maxLockRunRows && merge.current() === ROW; merge.advance())
+      for (; keys.length < knobs.prefetchWindowRows && merge.current() === ROW; merge.advance())
         keys.push(copyOf(merge.record.slab.bytes, merge.record.keyStart, merge.record.keyEnd))
-      const prefetcher = tx.prefetcher<Execution>({ locking: true, dryRun: () => undefined })
-      if (prefetcher !== undefined && (yield* prefetcher.lockRun(x, keys, mode, false)) < keys.length) return false
-      for (const key of keys) {
-        let locked: Step
-        while ((locked = tx.lockRow(key, mode, 'skip')) === WAIT) {
-          x.blocker = tx.blocker
-          yield WAIT
+      const prefetcher = tx.prefetcher<Execution>({ locking: true, isEager: true, dryRun: () => undefined })
+      prefetcher?.announce(() => keys.map((key) => ({ key, mode, use: 'lock' })))
+      try {
+        for (const key of keys) {
+          if (!(yield* lock(x, key, mode, 'skip'))) return false
+          if (x.tick()) yield YIELD
         }
-        if (locked !== ROW) return false
-        if (x.tick()) yield YIELD
+      } finally {
+        prefetcher?.finish()
       }
     }
     return true

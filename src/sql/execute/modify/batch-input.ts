@@ -1,15 +1,17 @@
 /** Reads the input of a writing statement in batches, and gives the batch writer (batch-writer.ts) one row after the other. */
-import { ROW, type Step } from '../../../base/index.ts'
+import { knobs, ROW, type Step } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
 import type { Execution, Operator } from '../execution.ts'
 import { BatchedScan } from '../scan/batched-scan.ts'
 import type { Batch } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
+import { FullBatches } from '../vector/full-batches.ts'
 import { BatchReader, type BatchSource } from '../vector/rows.ts'
 import { entryPosition } from '../vector/stored-batch.ts'
-import { type KeyNeed, prepareBatch } from './batch-locks.ts'
+import { BatchLocks, type KeyNeed } from './batch-locks.ts'
 import { unlessFailing } from './batch-rows.ts'
 import type { BatchWrite, RowKeys } from './batch-writer.ts'
+import type { Modify, ModifyOptions } from './modify.ts'
 import type { Writing } from './row-writer.ts'
 
 /** Prepares the writing of one of the input's batches. It has no effects, and throws the error of any row. */
@@ -32,7 +34,7 @@ export function loading(
 
 /** Returns the keys of a batch's rows. A scan's are copied from its entries, one at a time. */
 export function rowKeys(input: Operator, batch: Batch, register: number): RowKeys {
-  if (!(input instanceof BatchedScan) || input.keyRegister() !== register) {
+  if (!(input instanceof BatchedScan) || input.keyRegister() !== register || batch.cached(register) !== undefined) {
     const keys = batch.column(register)
     return (row) => keys.valueAt(row)
   }
@@ -65,54 +67,77 @@ export function* needsOf({ needs }: BatchWrite, count: number): Iterable<KeyNeed
 }
 
 export class BatchInput {
-  readonly #input: BatchReader
+  readonly #input: BatchSource
   readonly #registers: readonly number[]
   readonly #plan: BatchPlan
   readonly #batchRows: number
   #batch: Batch | undefined
   #write: BatchWrite | undefined
   #loader: RowLoader | undefined
-  /** Set while `prepareBatch` waits. */
-  #preparing: Writing | undefined
+  readonly #modify: Modify<ModifyOptions>
+  /** Undefined on a standalone node. */
+  readonly #locks: BatchLocks | undefined
   #row = 0
+  #isPrefetching = false
 
-  /**
-   * @param input is open. If it has no batches, its rows are collected
-   * @param uses the registers that the writers read
-   */
-  constructor(input: Operator, uses: ReadonlySet<number>, plan: BatchPlan, batchRows: number) {
-    this.#input = new BatchReader(input, uses, () => false)
-    this.#registers = [...uses.intersection(input.produced())]
+  /** @param modify its input is open. If that has no batches, its rows are collected */
+  constructor(x: Execution, modify: Modify<ModifyOptions>, plan: BatchPlan) {
+    const { input, options } = modify
+    const { batchRows, unordered } = options.writer!.options
+    const reader = new BatchReader(input, options.uses, () => false)
+    const readsTables = unordered.length > 0 || options.returning?.some(({ suspends }) => suspends) === true
+    this.#registers = [...options.uses.intersection(input.produced())]
+    this.#input = x.tx.isRemote() ? new FullBatches(reader, this.#registers) : reader
     this.#plan = plan
     this.#batchRows = batchRows
+    this.#modify = modify
+    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, (y, row) => modify.dryRun(this.#load(y, row)), readsTables)
   }
 
   /** Moves to the next row. */
   next(x: Execution): Step {
-    if (this.#preparing !== undefined) return this.#prepare()
-    if (this.#batch !== undefined && ++this.#row < this.#batch.count) return ROW
-    this.#batch = this.#write = this.#loader = undefined
-    const step = nextWriteBatch(x, this.#input, this.#batchRows)
-    if (step !== ROW) return step
-    this.#batch = this.#input.batch
-    this.#row = 0
-    this.#write = unlessFailing(() => this.#plan(this.#batch!))
-    if (this.#write === undefined) return ROW
-    this.#preparing = prepareBatch(x, () => needsOf(this.#write!, this.#batch!.count))
-    return this.#prepare()
+    if (!this.#isPrefetching && (this.#batch === undefined || ++this.#row === this.#batch.count)) {
+      const step = this.#nextBatch(x)
+      if (step !== ROW) return step
+    }
+    const step = this.#locks?.before(x, this.#row) ?? ROW
+    this.#isPrefetching = step !== ROW
+    return step
   }
 
-  #prepare(): Step {
-    const result = this.#preparing!.next()
-    if (!result.done) return result.value
-    this.#preparing = undefined
+  #nextBatch(x: Execution): Step {
+    this.close()
+    const isWhole = this.#batchRows >= knobs.minWriteBatchRows && x.tx.isRemote('lock')
+    const step = nextWriteBatch(x, this.#input, isWhole ? knobs.prefetchWindowRows : this.#batchRows)
+    if (step !== ROW) return step
+    const batch = (this.#batch = this.#input.batch!)
+    const write = (this.#write = unlessFailing(() => this.#plan(batch)))
+    this.#row = 0
+    this.#locks?.start(batch.count, write && (() => needsOf(write, batch.count)))
     return ROW
   }
 
-  /** Writes the row, or else puts it into the registers and returns undefined. */
-  write(x: Execution): Writing<boolean> | undefined {
+  /** Writes the row, or else gives it to the row writer. */
+  write(x: Execution): Writing<boolean> {
+    const { blocker } = x.tx
     const writing = this.#write?.write(this.#row)
-    if (writing === undefined) (this.#loader ??= new RowLoader(this.#batch!, this.#registers)).load(x, this.#row)
-    return writing
+    if (writing !== undefined) return writing
+    const awaitsRequest = x.tx.blocker !== blocker
+    return awaitsRequest || !x.tx.isRemote('lock') ? this.#modify.write(this.#load(x, this.#row)) : this.#writeRemote(x)
+  }
+
+  *#writeRemote(x: Execution): Writing<boolean> {
+    yield* this.#locks!.beforeDeclined(x, this.#row)
+    return yield* this.#modify.write(this.#load(x, this.#row))
+  }
+
+  #load(x: Execution, row: number): Execution {
+    return (this.#loader ??= new RowLoader(this.#batch!, this.#registers)).load(x, row)
+  }
+
+  /** Ends the current batch. */
+  close(): void {
+    this.#locks?.finish()
+    this.#batch = this.#write = this.#loader = undefined
   }
 }

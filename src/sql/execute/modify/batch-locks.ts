@@ -1,31 +1,64 @@
-/** The locks and lookups of the batch writer (batch-writer.ts). None of them waits, except the preparation of a batch. */
-import { END, ROW, storageOfKey, thread } from '../../../base/index.ts'
-import { forNoKeyUpdate } from '../../../transaction/index.ts'
+/**
+ * The locks and lookups of the batch writer (batch-writer.ts). None of them waits: a row whose lock needs a request is declined, and
+ * the row writer waits for the response. That request brings the locks of the batch's later rows too.
+ */
+import { END, knobs, ROW, type Step, since, storageOfKey, thread } from '../../../base/index.ts'
+import { type DryRun, forNoKeyUpdate, type KeyNeed, type Prefetcher } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { mayHaveLargeValues } from '../large-values.ts'
-import { settled } from '../settled.ts'
-import type { Writing } from './row-writer.ts'
+import type { RowWriter, Writing } from './row-writer.ts'
 
-/** A key that a batch locks, unless it declines the key's row. */
-export interface KeyNeed {
-  /** An array of its own. */
-  readonly key: Uint8Array
-  readonly mode: number
-  /** `change`: a found row, for `lockCurrent`. `claim`: a new primary or unique key, for `claims`. `upsert`: either of them. */
-  readonly use: 'change' | 'claim' | 'upsert'
-}
+export type { KeyNeed }
 
-/** The batch writer tries each lock at once, which takes a round trip in a cluster or on a worker thread. */
-export function takesBatches(x: Execution): boolean {
-  return !x.tx.isRemote() && !thread.isWorker
+/** Costly rows come in short batches, so dry runs need fewer requests for them. */
+export function takesBatches({ tx }: Execution, writer: RowWriter): boolean {
+  const isAllowed = tx.store.versionGate.allows(since.lockBatches)
+  return isAllowed && (writer.options.batchRows >= knobs.minWriteBatchRows || !tx.isRemote('lock'))
 }
 
 /**
- * Called before the first row of a batch is written, and begins when it is called (../settled.ts). Local locks need no preparation.
- * @param _needs computes the keys in the order of their rows
+ * In a cluster, keeps a statement's requests from growing with the rows of its batches. It announces each batch's locks. Once a row needs more
+ * than those, dry runs of the row writer prefetch for the later rows.
  */
-export function prepareBatch(_x: Execution, _needs: () => Iterable<KeyNeed>): Writing {
-  return settled(undefined)
+export class BatchLocks {
+  readonly #prefetcher: Prefetcher<Execution>
+  #needsMore: boolean
+  /** `RunState.otherRequests` after the batch's first row, which may claim the table's tail. */
+  #requests = 0
+
+  /**
+   * @param dryRun for a row of the batch
+   * @param needsMore the rows are known to read other keys than the announced ones
+   */
+  constructor({ tx }: Execution, dryRun: (x: Execution, row: number) => DryRun, needsMore: boolean) {
+    this.#prefetcher = tx.prefetcher({ locking: true, isEager: true, dryRun })!
+    this.#needsMore = needsMore
+  }
+
+  /** Call before a batch's first row. @param needs see `Prefetcher.announce` */
+  start(count: number, needs: (() => Iterable<KeyNeed>) | undefined): void {
+    this.#prefetcher.start(count)
+    if (needs !== undefined) this.#prefetcher.announce(needs)
+  }
+
+  /** Call before each row. Returns ROW, or WAIT or YIELD to be called again. Overwrites registers. */
+  before(x: Execution, row: number): Step {
+    const { otherRequests } = x.tx.run
+    if (row <= 1) this.#requests = otherRequests
+    this.#needsMore ||= otherRequests !== this.#requests
+    return this.#needsMore && x.tx.isRemote('lock') ? this.#prefetcher.before(x, row) : ROW
+  }
+
+  /** Call before the row writer gets a row that was declined for another reason than a pending request. */
+  *beforeDeclined(x: Execution, row: number): Writing {
+    this.#needsMore = true
+    for (let step: Step; (step = this.before(x, row)) !== ROW;) yield step
+  }
+
+  /** Call after the batch's last row, and before its vectors are released. */
+  finish(): void {
+    this.#prefetcher.finish()
+  }
 }
 
 /** Locks a unique key without waiting, and returns whether no row has it. */
@@ -40,7 +73,9 @@ export function claims({ tx }: Execution, key: Uint8Array): boolean {
 export function lockCurrent({ tx }: Execution, key: Uint8Array, mode: number): boolean | undefined {
   const { overlay, lockCount, snapshot } = tx
   const storage = storageOfKey(key)
-  if (mayHaveLargeValues(tx, key) || tx.lockRow(key, mode, 'skip') !== ROW) return undefined
+  // A standalone node's worker never waits, and assumes only the locks that the statement cannot do without.
+  const policy = thread.isWorker && !tx.isRemote() ? 'wait' : 'skip'
+  if (mayHaveLargeValues(tx, key) || tx.lockRow(key, mode, policy) !== ROW) return undefined
   const at = tx.store.isLatest(snapshot, storage) ? snapshot : tx.newest(key)
   const statement = overlay.writtenBy(key)
   if (at >= 0 && at <= snapshot && statement < tx.statement)

@@ -47,7 +47,6 @@ import { copyRow, type RowVersions } from './row-versions.ts'
 import type { ConflictingRow, RowWriter, Writing } from './row-writer.ts'
 import { type RacingUpdate, SeedingWriter } from './seeding-writer.ts'
 import { requireSameTable } from './table-in-use.ts'
-import { locksOtherKeys } from './write-inputs.ts'
 
 export type { RowRule }
 
@@ -146,17 +145,16 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
         kind: 'write',
         single,
         rowLock: this.rowLock(),
-        work: [(y) => this.#dryRun(y)],
+        work: [(y) => this.dryRun(y)],
       })
     }
     if (this.#rows === this.input && x.tx.isRemote() && this.lookUp !== undefined)
       this.#rows = new Lookahead(this.input, { kind: 'read', work: [this.lookUp] })
     this.#rows.open(x)
     const hasBatches = this.input.hasBatches || this.options.mayCollect?.() === true
-    const plan = hasBatches && this.#rows === this.input && takesBatches(x) ? this.batchPlan(x) : undefined
-    this.#batches =
-      plan &&
-      new BatchInput(this.input, this.options.uses, this.#returning(x, plan), this.options.writer!.options.batchRows)
+    const { writer } = this.options
+    const plan = hasBatches && writer !== undefined && takesBatches(x, writer) ? this.batchPlan(x) : undefined
+    this.#batches = plan && new BatchInput(x, this, this.#returning(x, plan))
   }
   /** RETURNING may read the input's row. */
   #returning(x: Execution, plan: BatchPlan): BatchPlan {
@@ -175,7 +173,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   protected rowLock(): LookaheadOptions['rowLock'] {
     return undefined
   }
-  *#dryRun(x: Execution): Writing {
+  *dryRun(x: Execution): Writing {
     if (!(yield* this.write(x))) return
     for (const c of this.options.returning ?? []) if (c.suspends) yield* patiently(x, c.eval)
   }
@@ -221,6 +219,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
   }
   close(x: Execution): void {
     this.#running?.return(false)
+    this.#batches?.close()
     this.#running = this.#batches = undefined
     this.#rows.close(x)
   }
@@ -625,17 +624,6 @@ export interface ChangeOptions extends WriteOptions {
   /** UPDATE: the columns assigned, and their values. */
   readonly columns: readonly number[]
   readonly values: readonly Eval[]
-  /** Set if no expression of the statement calls code that may lock. */
-  readonly isSelfContained?: boolean
-}
-
-/** @param assigned undefined for a deletion */
-function onlyRowLock(options: ChangeOptions, mode: number, assigned?: readonly number[]): LookaheadOptions['rowLock'] {
-  const { isSelfContained, triggers, writer, key } = options
-  const hasTriggers = triggers?.has('before', assigned === undefined ? 'delete' : 'update')
-  return isSelfContained && !hasTriggers && !locksOtherKeys(writer.options, assigned)
-    ? { register: key, mode }
-    : undefined
 }
 
 export class Update extends Write<ChangeOptions> {
@@ -645,7 +633,7 @@ export class Update extends Write<ChangeOptions> {
   }
 
   protected override rowLock(): LookaheadOptions['rowLock'] {
-    return onlyRowLock(this.options, forNoKeyUpdate, this.options.columns)
+    return { register: this.options.key, mode: forNoKeyUpdate }
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
@@ -710,7 +698,7 @@ export class Delete extends Write<ChangeOptions> {
   }
 
   protected override rowLock(): LookaheadOptions['rowLock'] {
-    return onlyRowLock(this.options, forUpdate)
+    return { register: this.options.key, mode: forUpdate }
   }
 
   /** Whether a function, a trigger, a foreign key or the client may have acted on a row's lock. Call after the last row. */

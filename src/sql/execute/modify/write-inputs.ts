@@ -43,14 +43,3 @@ export function copiedColumns({ options, deletesByKey }: RowWriter): Set<number>
     descriptor.columns.flatMap(({ number: n }) => (types[n - 1].storage === 'bytes' && !read.includes(n) ? n : [])),
   )
 }
-
-/** Whether a change may lock other keys than its row's. @param assigned undefined for a deletion */
-export function locksOtherKeys(options: WriterOptions, assigned: readonly number[] | undefined): boolean {
-  const { access, indexes, exclusions, generated, unordered } = options
-  if (allIndexes(options).some((index) => index.suspends || index.access.info.build !== undefined)) return true
-  if (assigned === undefined) return false
-  if (access.tableLayout !== undefined || unordered.some((index) => index.prepare !== undefined)) return true
-  const unique = [...indexes.filter((index) => !isUnconstrained(index)), ...exclusions].flatMap((i) => i.inputs)
-  const changed = [...assigned, ...generated.map(({ column }) => column)]
-  return [...access.keyColumns, ...unique].some((n) => n <= 0 || changed.includes(n))
-}

@@ -431,7 +431,6 @@ function planChange(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     values,
     expressions,
     expectedRows: from.rows,
-    isSelfContained: ![...expressions, ...(computations ?? [])].some((c) => c.suspends),
   })
   const own = () => options(makeWriter(scope, modify.target, access))
   const { command } = query

@@ -1,26 +1,26 @@
 /**
  * A cluster transaction's row locks at its gateway, and the newest versions that come with them.
  *
- * A spare lock is granted at the leaseholder but is not yet, or no longer, among the transaction's locks. Prefetching
- * acquires spare locks, the real run takes those that it needs, and the rest are released together.
+ * A spare lock is granted at the leaseholder but is not yet, or no longer, among the transaction's locks. Lock batches and
+ * dry runs acquire spare locks, the statement takes those that it needs, and the rest are released together.
  */
-import { END, knobs, probe, ROW, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
-import { abandoned } from '../../batched-access.ts'
-import { textKey } from '../../buffer/key-text.ts'
+import { END, knobs, maxTimestamp, probe, ROW, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
+import { abandoned, type KeyNeed } from '../../batched-access.ts'
+import { keyText, textKey } from '../../buffer/key-text.ts'
 import { forKeyShare } from '../../lock-table.ts'
 import type { LockPolicy } from '../../transaction.ts'
 import { ByteCache } from '../byte-cache.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
 import type { Page } from '../reads/cluster-cursor.ts'
-import type { WantedLock } from '../request-batch.ts'
 import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from '../requests.ts'
 import { lockOperation, readOperation } from '../routing.ts'
-import type { GatewayRuns } from './gateway-runs.ts'
+import { LockBatch } from './lock-batch.ts'
 import { LockLeases } from './lock-leases.ts'
 
 /** Deadline: a transfer that raced with a release has ended by then. */
 const repeatReleaseMicros = 3_000_000
 
+const noBatch = [undefined, -1] as const
 const absent: Version = { timestamp: 0, value: undefined }
 
 interface Spare {
@@ -33,8 +33,7 @@ export class GatewayLocks {
   /** Nodes that may hold row locks of the transaction. */
   readonly nodes = new Set<number>()
   readonly leases: LockLeases
-  runs: GatewayRuns | undefined
-  /** How many more locks the current batch may acquire. */
+  /** How many more locks the current window may acquire. */
   quota: number | undefined
   /** Rises when spare locks are released. */
   epoch = 0
@@ -54,7 +53,9 @@ export class GatewayLocks {
   /** The mode in which prefetching could not lock a key. */
   readonly #refused = new Map<string, number>()
   #guarded: { readonly statement: number; readonly depth: number; readonly pages: ByteCache<Page> } | undefined
-  #batches = 0
+  /** The number of windows of dry runs that are open. */
+  #windows = 0
+  #batches: LockBatch[] = []
   /** Keys released before the transaction's end. A lease transfer may have outrun the release. */
   #released: Set<string> | undefined
   #releasedMicros = 0
@@ -64,12 +65,12 @@ export class GatewayLocks {
     this.leases = new LockLeases(transaction)
   }
 
-  /** Scans of the newest versions that the current batch made under its locks. Nested statements must not use them. */
+  /** Scans of the newest versions that the current window made under its locks. Nested statements must not use them. */
   get guardedPages(): ByteCache<Page> | undefined {
     const { statement, run } = this.#transaction
     if (this.#guarded?.statement === statement) return this.#guarded.pages
-    if (run.mode !== 'dry' || this.#batches === 0) return undefined
-    this.#guarded = { statement, depth: this.#batches, pages: new ByteCache() }
+    if (run.mode !== 'dry' || this.#windows === 0) return undefined
+    this.#guarded = { statement, depth: this.#windows, pages: new ByteCache() }
     return this.#guarded.pages
   }
 
@@ -77,19 +78,25 @@ export class GatewayLocks {
     return this.#spare.size
   }
 
+  /** Whether the end of a window or batch will release the spare locks. */
+  get #isBatching(): boolean {
+    return this.#windows > 0 || this.#batches.some(({ isActive }) => isActive)
+  }
+
   forgetScans(): void {
     this.#guarded = undefined
   }
 
   begin(quota: number | undefined): void {
-    this.#batches++
+    this.#windows++
     this.quota = quota
   }
 
   end(): void {
     this.quota = undefined
-    if (this.#guarded !== undefined && this.#guarded.depth >= this.#batches) this.#guarded = undefined
-    if (--this.#batches === 0 || this.#spare.size > knobs.spareLocks) this.releaseSpare()
+    if (this.#guarded !== undefined && this.#guarded.depth >= this.#windows) this.#guarded = undefined
+    this.#windows--
+    if (!this.#isBatching || this.#spare.size > knobs.spareLocks) this.releaseSpare()
   }
 
   /** Call before a request. The node must hear of the transaction's end even if the response never arrives. */
@@ -98,21 +105,44 @@ export class GatewayLocks {
     if (node !== 0) this.nodes.add(node)
   }
 
-  prefetched({ text, mode }: WantedLock, answer: LockAnswer, epoch: number): void {
+  /** See `Prefetcher.announce`. */
+  announce(list: () => Iterable<KeyNeed>): () => void {
+    const batch = new LockBatch(this.#transaction, list)
+    this.#batches.push(batch)
+    return () => {
+      if (batch.isActive && this.#spare.size + this.#refused.size + batch.spareCount > 0) this.releaseSpare()
+      batch.close()
+      this.#batches = this.#batches.filter((one) => one !== batch)
+    }
+  }
+
+  /** Records the response to a lock that a dry run has wanted. */
+  prefetched(text: string, mode: number, answer: LockAnswer, epoch: number): void {
+    if (answer.granted && this.quota !== undefined) this.quota--
+    this.noteSpare(text, mode, answer, epoch)
+  }
+
+  /** @param epoch at the time of the request */
+  noteSpare(text: string, mode: number, answer: LockAnswer, epoch: number): void {
     this.nodes.add(answer.node)
-    if (answer.granted) {
-      this.#spare.set(text, { mode, answer: epoch === this.epoch ? answer : undefined })
-      if (this.quota !== undefined) this.quota--
-    } else if (epoch === this.epoch) this.#refused.set(text, mode)
+    if (answer.granted) this.#spare.set(text, { mode, answer: epoch === this.epoch ? answer : undefined })
+    else if (epoch === this.epoch) this.#refused.set(text, mode)
+  }
+
+  /** Releases locks that were granted after their statement had given them up. */
+  abandon(keys: readonly Uint8Array[]): void {
+    for (const key of keys) this.#spare.set(keyText(key, 0, key.length), { mode: forKeyShare, answer: undefined })
+    this.releaseSpare()
   }
 
   /** @param ifExists see `LockRequest` */
   lock(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): Step {
-    if (this.runs?.holds(key, mode)) return ROW
     const transaction = this.#transaction
     const { rowLocks, run } = transaction
     const held = rowLocks.find(key)
     if (held >= 0 && rowLocks.mode(held) >= mode) return ROW
+    const announced = this.#batches.length === 0 || ifExists ? undefined : this.#lockAnnounced(key, mode)
+    if (announced !== undefined) return announced
     const text = transaction.text(key)
     this.#released?.delete(text)
     const spare = this.#spare.get(text)
@@ -128,6 +158,7 @@ export class GatewayLocks {
       return END
     }
     this.#refused.delete(text)
+    this.#forgetRead(key)
     if (spare !== undefined && spare.mode <= mode) this.#spare.delete(text)
     this.last = answer
     this.#lastText = text
@@ -140,6 +171,64 @@ export class GatewayLocks {
     return ROW
   }
 
+  /** Returns the statement's batch that has the key, with the key's id. */
+  #announced(key: Uint8Array, mode: number): readonly [LockBatch, number] | undefined {
+    const transaction = this.#transaction
+    for (const batch of this.#batches) {
+      const id = batch.statement === transaction.statement ? batch.find(key, mode) : -1
+      if (id < 0) continue
+      if (batch.hasResponse(id)) return [batch, id]
+      // A dry run may have brought the lock before the batch was used.
+      if (this.#spare.size === 0 || this.#spare.get(transaction.text(key))?.answer === undefined) return [batch, id]
+    }
+    return undefined
+  }
+
+  /** Returns undefined unless a batch grants the lock as expected, or may yet. */
+  #lockAnnounced(key: Uint8Array, mode: number): Step | undefined {
+    const transaction = this.#transaction
+    const [batch, id] = this.#announced(key, mode) ?? noBatch
+    const grant = batch === undefined ? null : batch.grantOf(id)
+    if (grant === null) return undefined
+    if (transaction.run.mode === 'dry') {
+      transaction.run.assumed ||= grant === undefined
+      return ROW
+    }
+    if (grant === undefined) return WAIT
+    batch!.take(id)
+    this.#forgetRead(key)
+    transaction.keepHistory(grant.at)
+    this.leases.note(transaction.noteRowLock(key, mode, grant.at), grant.lease)
+    return ROW
+  }
+
+  /** As `latest`. Returns null unless a batch tells enough, or may yet. */
+  #latestAnnounced(key: Uint8Array, since: Timestamp, readsValue: boolean): Version | null | undefined {
+    const { run, rowLocks, snapshot } = this.#transaction
+    const [batch, id] = this.#announced(key, forKeyShare) ?? noBatch
+    if (batch === undefined) return null
+    if (!batch.hasResponse(id)) {
+      const held = rowLocks.find(key)
+      const isKnown = held >= 0 && this.#heldVersion(this.#transaction.text(key)) !== undefined
+      if (isKnown || (readsValue && !batch.bringsValue(id))) return null
+      // Nobody else has changed the row since it was locked.
+      const at = held >= 0 && rowLocks.mode(held) > forKeyShare ? rowLocks.timestamp(held) : maxTimestamp
+      if (!readsValue && at <= snapshot) return { timestamp: at, value: undefined }
+    }
+    const grant = batch.grantOf(id)
+    if (grant === undefined && run.mode !== 'dry') return undefined
+    run.assumed ||= grant === undefined
+    if (grant === undefined) return absent
+    if (grant === null || grant.at < since || (grant.newest > 0 && (readsValue || grant.newest > snapshot))) return null
+    return { timestamp: grant.newest, value: undefined }
+  }
+
+  /** A read that was requested before the key was locked may be out of date. */
+  #forgetRead(key: Uint8Array): void {
+    const { byName } = this.#transaction.pending
+    if (byName.size > 0) byName.delete(`latest ${this.#transaction.text(key)}`)
+  }
+
   #request(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): LockRequest {
     return { owner: this.#transaction.ownerId, transaction: this.#transaction.id, key, mode, policy, ifExists }
   }
@@ -149,7 +238,7 @@ export class GatewayLocks {
     if (this.#refused.has(text) || (this.quota ?? 1) <= 0) throw abandoned
     const answer = store.leaseholder.locks.lockNow(this.#request(key, mode, 'skip'), owner)
     if (answer === undefined) batch.wantLock(key, text, mode)
-    else this.prefetched({ key, text, mode, assumedAbsent: false }, answer, this.epoch)
+    else this.prefetched(text, mode, answer, this.epoch)
     return ROW
   }
 
@@ -169,7 +258,7 @@ export class GatewayLocks {
       if (answer !== undefined) return answer
     }
     if (policy === 'wait' && this.#refused.has(text)) this.releaseSpare()
-    const tries = policy === 'wait' && this.#spare.size > 0
+    const tries = policy === 'wait' && (this.#spare.size > 0 || this.#batches.some((one) => one.spareCount > 0))
     const ask = (): Promise<LockAnswer> => {
       const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy, ifExists)
       this.noteLeaderOf(key)
@@ -190,14 +279,16 @@ export class GatewayLocks {
   /** Returns the newest committed version, or undefined for WAIT. See `Transaction.getLatest` for `since`. */
   latest(key: Uint8Array, since: Timestamp | undefined, readsValue: boolean): Version | undefined {
     const transaction = this.#transaction
-    const { store, batch, run, pending } = transaction
+    const { store, batch, run, pending, rowLocks } = transaction
+    const announced = this.#batches.length === 0 ? null : this.#latestAnnounced(key, since ?? 0, readsValue)
+    if (announced !== null) return announced
     const text = transaction.text(key)
     const spare = this.#spare.get(text)
     const usable = spare !== undefined && (spare.mode > forKeyShare || since !== undefined || run.mode === 'dry')
     const known =
       (usable ? spare.answer : undefined) ??
       this.#heldVersion(text) ??
-      (spare && transaction.rowLocks.find(key) >= 0 ? spare.answer : undefined)
+      (spare && rowLocks.find(key) >= 0 ? spare.answer : undefined)
     if (known !== undefined && known.at >= (since ?? 0)) return known
     if (known !== undefined) this.#forgetVersion(text)
     const request = { key, at: latestTimestamp, uncertainTo: 0, chosenBy: 0 }
@@ -207,7 +298,7 @@ export class GatewayLocks {
     if (local !== undefined) return local
     if (run.mode !== 'dry')
       return pending.get(name, () => store.routing.ask(readOperation, key, request, this.#transaction))?.value
-    if (this.#refused.has(text) || this.#batches === 0) throw abandoned
+    if (this.#refused.has(text) || this.#windows === 0) throw abandoned
     this.#released?.delete(text)
     // The weakest lock brings the version along.
     batch.wantLock(key, text, forKeyShare).assumedAbsent ||= readsValue
@@ -226,17 +317,15 @@ export class GatewayLocks {
 
   /** Turns a held lock into a spare one. */
   release(text: string, mode: number, last: boolean): void {
-    this.runs?.forget()
     const answer = this.#heldVersion(text)
     this.#forgetVersion(text)
     this.#spare.set(text, { mode, answer })
-    if ((last && this.#batches === 0) || this.#spare.size > knobs.spareLocks) this.releaseSpare()
+    if ((last && !this.#isBatching) || this.#spare.size > knobs.spareLocks) this.releaseSpare()
   }
 
   downgrade(ids: readonly number[], keptMode: number): void {
     const { store, ownerId: owner, rowLocks } = this.#transaction
     const keys = ids.map((id) => rowLocks.key(id))
-    this.runs?.forget()
     for (const id of ids) this.#forgetVersion(rowLocks.text(id))
     for (const key of keys) this.noteLeaderOf(key)
     store.routing.release(this.nodes, { owner, keys, keptMode })
@@ -244,7 +333,9 @@ export class GatewayLocks {
 
   releaseSpare(): void {
     const { rowLocks, ended } = this.#transaction
-    const keys = [...this.#spare.keys()].map(textKey).filter((key) => rowLocks.find(key) < 0)
+    const spare = [...this.#spare.keys()].map(textKey).concat(...this.#batches.map((one) => one.spareKeys()))
+    const keys = spare.filter((key) => rowLocks.find(key) < 0)
+    for (const batch of this.#batches) batch.reset()
     this.epoch++
     this.#guarded = undefined
     this.#spare.clear()

@@ -78,6 +78,11 @@ export class RowLocks {
     return owner
   }
 
+  /** False once the transaction has ended or its gateway has left. Nobody would release a later lock. */
+  isOwner(id: OwnerId, owner: LockOwner): boolean {
+    return this.#owners.get(ownerName(id)) === owner
+  }
+
   /** Makes a session of this node known as the owner that its id names. */
   adopt(id: OwnerId, owner: LockOwner): void {
     this.#owners.set(ownerName(id), owner)
@@ -96,11 +101,12 @@ export class RowLocks {
     return this.#lockAnswer(replica, key, this.#found, this.#hold(owner, key, mode, this.#host.clock.next()))
   }
 
-  /** Grants a lock unless another conflicts. The caller has checked the lease and the pending writes. */
-  tryLock(owner: LockOwner, key: Uint8Array, mode: number, since: Timestamp): boolean {
-    if (!this.#tryAcquire(owner, key, mode)) return false
-    this.#hold(owner, key, mode, since)
-    return true
+  /**
+   * Grants a lock unless another conflicts. The caller has checked the lease and the pending writes.
+   * Returns since when the owner has held a lock on the row, or undefined.
+   */
+  tryLock(owner: LockOwner, key: Uint8Array, mode: number, now: Timestamp): Timestamp | undefined {
+    return this.#tryAcquire(owner, key, mode) ? this.#hold(owner, key, mode, now) : undefined
   }
 
   #tryAcquire(owner: LockOwner, key: Uint8Array, mode: number): boolean {
@@ -133,11 +139,9 @@ export class RowLocks {
 
   async #lock(request: LockRequest, owner: LockOwner, text: string): Promise<LockAnswer> {
     const { key, mode, policy } = request
-    const name = ownerName(request.owner)
     let hasWaited = false
     for (;;) {
-      // The transaction ended or its gateway left during the wait, so nobody would release the lock.
-      if (this.#owners.get(name) !== owner) throw gatewayDown()
+      if (!this.isOwner(request.owner, owner)) throw gatewayDown()
       const replica = this.#leases.serving(key, 0)
       // A transfer has already sent the locks to the next leader, which would never learn of this one.
       if (replica.frozen) throw new Misrouted(undefined)
@@ -197,8 +201,12 @@ export class RowLocks {
     hasWaited = false,
   ): LockAnswer | undefined {
     const step = this.#host.engine.get(key, maxTimestamp, found)
-    if (step === WAIT) return undefined
-    const value = step === ROW ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
+    return step === WAIT ? undefined : this.grantWith(replica, found, step === ROW, since, hasWaited)
+  }
+
+  /** Returns the response to a granted lock. @param found the key's newest version */
+  grantWith(replica: PartitionReplica, found: Found, exists: boolean, since: Timestamp, hasWaited = false): LockAnswer {
+    const value = exists ? copyOf(found.slab.bytes, found.valueStart, found.valueEnd) : undefined
     return {
       granted: true,
       node: this.#host.nodeId,
@@ -250,7 +258,7 @@ export class RowLocks {
 
   /** Grants a lock that the owner has held under an earlier lease. Returns false if another owner's lock conflicts. */
   restore(id: OwnerId, key: Uint8Array, mode: number, since: Timestamp): boolean {
-    return this.tryLock(this.of(id), key, mode, since)
+    return this.tryLock(this.of(id), key, mode, since) !== undefined
   }
 
   heldBy(id: OwnerId): LockSet | undefined {
@@ -443,7 +451,7 @@ function gatewayDown(): DbError {
   return new DbError('connection_failure', "the transaction's gateway is down")
 }
 
-function notGranted(node: number): LockAnswer {
+export function notGranted(node: number): LockAnswer {
   return { granted: false, node, lease: undefined, at: 0, since: 0, timestamp: 0, value: undefined }
 }
 

@@ -1,0 +1,140 @@
+/** Large writes in a cluster lock their rows in batches, and wait, recheck and fail as they do row by row. */
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { probeCounts, setKnobs } from '../../../src/base/index.ts'
+import type { Client } from '../../../src/client/index.ts'
+import { RowWriter } from '../../../src/sql/execute/modify/row-writer.ts'
+import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
+import { RowLocks } from '../../../src/transaction/partitions/locks/row-locks.ts'
+import { countTrips } from './count-trips.ts'
+import { gateway, splitAround } from './placement.ts'
+
+const rows = 5000
+
+/** Nodes 1 and 2 each lead half of the table. */
+async function start(t: TestContext): Promise<[SimCluster, Client, Client]> {
+  const cluster = await simCluster({ nodes: 3, seed: 2, callTimeout: '10m', localities: Array(3).fill('region=one') })
+  t.after(() => cluster[Symbol.asyncDispose]())
+  const db = cluster.connect(gateway)
+  for (const name of ['auto_split', 'auto_rebalance']) await db.query(`alter system set lattice.${name} = off`)
+  await db.script(`create table t (id int primary key, n int, code int unique);
+    insert into t select g, 0, g from generate_series(1, ${rows}) g; analyze t`)
+  await splitAround(cluster, [['t', rows / 2]])
+  return [cluster, db, cluster.connect(1)]
+}
+
+async function one(db: Pick<Client, 'query'>, sql: string): Promise<unknown> {
+  return Object.values((await db.query(sql)).rows[0])[0]
+}
+
+const unlocked = 'select count(*)::int from (select from t for update skip locked) s'
+
+test('each kind of write takes a round trip for a full batch, and hardly any row goes to the row writer', async (t) => {
+  const [cluster, db] = await start(t)
+  const single = t.mock.method(RowLocks.prototype, 'lockNow').mock
+  const written = (['put', 'update', 'delete'] as const).map((name) => t.mock.method(RowWriter.prototype, name).mock)
+  for (const [sql, count, batches] of [
+    ['update t set n = 1', rows, 5],
+    ['update t set n = 2 where id % 10 = 0', rows / 10, 1],
+    [`insert into t select -g, 0, -g from generate_series(1, ${rows}) g`, rows, 5],
+    ['insert into t select * from t where id > 0 on conflict (id) do update set n = 3', rows, 5],
+    ['insert into t select * from t where id > 0 on conflict do nothing', 0, 5],
+    ['delete from t where id % 2 = 0', rows / 2, 3],
+  ] as const) {
+    await using tx = await db.begin()
+    const trips = await countTrips(cluster, async () => assert.equal((await tx.query(sql)).rowCount, count))
+    assert.ok(trips <= batches + 2, `${trips} round trips: ${sql}`)
+  }
+  assert.ok(single.callCount() < 30, `${single.callCount()} single locks`)
+  for (const mock of written) assert.ok(mock.callCount() < 30, `${mock.callCount()} single rows`)
+})
+
+test('rows that the batch writer declines or never sees are prefetched too', async (t) => {
+  const [cluster, db] = await start(t)
+  await using tx = await db.begin()
+  assert.ok((await countTrips(cluster, () => tx.query('update t set code = -code'))) <= 7)
+  await tx.rollback()
+  await db.script(`create function nothing() returns trigger language plpgsql as 'begin return new; end';
+    create trigger nothing before update on t for each row execute function nothing()`)
+  probeCounts.clear()
+  assert.ok((await countTrips(cluster, () => db.query('update t set n = 1'))) <= 10)
+  assert.deepEqual([probeCounts.get('lockBatch'), probeCounts.get('dryRunPrefetch')], [5, 1])
+})
+
+test('a waiting update holds no later row, and rechecks the changed ones', async (t) => {
+  const [cluster, db, other] = await start(t)
+  await using holder = await other.begin()
+  await holder.query('update t set n = 10 where id in (2400, 4000)')
+  const updated = db.query('update t set n = n + 1')
+  await cluster.advance('1s')
+  await holder.query('savepoint s')
+  assert.equal(await one(holder, unlocked), rows - 2399)
+  await holder.query('rollback to s')
+  // Its batch reaches into the second partition.
+  await holder.query('update t set n = 20 where id = 2600')
+  await holder.commit()
+  await updated
+  assert.equal(await one(db, 'select sum(n)::int from t'), rows + 40)
+})
+
+test('an update of rows that have all changed, or whose leases move, still takes a round trip for each batch', async (t) => {
+  const [cluster, db, other] = await start(t)
+  for (const [gatewayOf, writer] of [
+    [db, other],
+    [other, db],
+  ]) {
+    await cluster.transferLeader('t', 1)
+    await using holder = await writer.begin()
+    await holder.query('update t set n = n + 1')
+    const updated = gatewayOf.query('update t set n = n + 1')
+    await cluster.advance('1s')
+    await cluster.transferLeader('t', 2)
+    const trips = await countTrips(cluster, () => Promise.all([holder.commit(), updated]))
+    assert.ok(trips <= 20, `${trips} round trips`)
+  }
+  assert.equal(await one(db, 'select sum(n)::int from t'), 4 * rows)
+})
+
+test('a failed or cancelled statement, and a skipped row, leave no lock behind', async (t) => {
+  const [cluster, db, other] = await start(t)
+  await using tx = await db.begin()
+  await tx.query('savepoint s')
+  using _delay = cluster.delay(10)
+  for (const [sql, sqlstate] of [
+    ['update t set n = 1 / (id - 2500)', '22012'],
+    [`insert into t select -g, 0, g - 1500 from generate_series(1, ${rows}) g where g <> 1500`, '23505'],
+    ...[5, 25, 45, 65].map((ms) => [`set local statement_timeout = ${ms}; update t set n = 1`, '57014']),
+  ]) {
+    await assert.rejects(tx.script(sql), { sqlstate }, sql)
+    await tx.query('rollback to s')
+    await cluster.advance('100ms')
+    assert.equal(await one(other, unlocked), rows)
+  }
+  await tx.query('insert into t select * from t on conflict do nothing')
+  await cluster.advance('100ms')
+  assert.equal(await one(other, unlocked), rows)
+  await other.query("set lock_timeout = '1s'")
+  await other.query('insert into t select -g, 0, -g from generate_series(1, 1499) g')
+})
+
+test('REPEATABLE READ fails at a changed row, and concurrent inserts of the same keys wait, in tiny batches too', async (t) => {
+  const [cluster, db, other] = await start(t)
+  t.after(() => setKnobs())
+  for (const size of [1024, 3]) {
+    setKnobs({ prefetchWindowRows: size, batchSliceReads: size, fetchBytes: 64 * size })
+    await using reader = await db.begin({ isolation: 'repeatable read' })
+    await reader.query('select from t limit 1')
+    await other.query('update t set n = n + 1 where id = 300')
+    await assert.rejects(reader.query('update t set n = 0'), { sqlstate: '40001' })
+    await reader.rollback()
+
+    await using first = await other.begin()
+    await first.query('insert into t values (-700, 5, -1)')
+    const upsert = db.query(`insert into t select -g, 1, -g - 1 from generate_series(1, 1200) g
+      on conflict (id) do update set n = t.n + 1`)
+    await cluster.advance('5s')
+    await first.commit()
+    await upsert
+    assert.equal(await one(db, 'with d as (delete from t where id < 0 returning n) select sum(n)::int from d'), 1205)
+  }
+})

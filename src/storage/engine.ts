@@ -42,6 +42,10 @@ export interface Found {
   timestamp: Timestamp
   /** While it is set, a row of a column block may come by position, as in `EngineCursor.next`. */
   acceptsColumns?: boolean
+  /** While it is set, the read is one of many that a scan makes, and bypasses the row cache. */
+  isScan?: boolean
+  /** If this is `slab`, the row is in the row cache: its key is directly before its value, and both stay valid. */
+  cachedIn?: Slab | undefined
   /** Of a row that has come by position: the start of its key in the slab. */
   keyStart?: number
   /** After WAIT: resolves when the read can be repeated. */

@@ -18,6 +18,14 @@ export const storageKnobs = {
   directCommits: fastPath(),
   /** That share of a memtable. Smaller commits would cause more compactions than the memtable does. */
   minOverlyingShare: threshold(0.5, 0.001),
+  /** Point reads of a smaller SSTable bypass the row cache, since its blocks stay in the processor's. */
+  minRowCacheBlocks: threshold(64, 1, 1e9),
+  /** The size of a thread's row cache, if the block cache has eight times as much. */
+  maxRowCacheBytes: threshold(64 << 20, 4096, 65_536),
+  /** The unit in which it grows and evicts. Invariant: at most 256 KiB. */
+  rowCacheSegmentBytes: threshold(256 << 10, 1024),
+  /** An index scan's longer lists of row keys bypass the row cache. */
+  maxCachedFetchRows: threshold(256, 2),
   /** Block size of an external sort's runs. */
   sortedRunBlockBytes: threshold(128 * 1024, 256),
   /** The largest buffer of an external sort. */
@@ -163,6 +171,8 @@ export const storageProbes = [
   'columnConversion',
   'excisedRewrite',
   'scanBypassedCache',
+  'rowCacheHits',
+  'rowCacheEvictions',
   'learnedIndex',
   'deadSpans',
   'directCommits',

@@ -38,7 +38,11 @@ export function registerNodeMetrics(metrics: Metrics, opened: OpenedStore, serve
 }
 
 function registerLsmMetrics(metrics: Metrics, engine: Engine): void {
-  metrics.gauge('lattice_block_cache_bytes', 'Bytes in the block cache.', () => engine.stats().blockCacheBytes)
+  metrics.gauge(
+    'lattice_block_cache_bytes',
+    'Bytes in the block cache and the row cache.',
+    () => engine.stats().blockCacheBytes,
+  )
   metrics.counter('lattice_block_cache_hits_total', 'Block cache hits.', () => engine.stats().blockCacheHits)
   metrics.counter('lattice_block_cache_misses_total', 'Blocks read from disk.', () => engine.stats().blockCacheMisses)
   metrics.counter('lattice_compactions_total', 'Compactions completed.', () => engine.stats().compactions)

@@ -108,7 +108,7 @@ export class WriteBuffer {
   /** Starts a new active memtable with at least `need` free bytes. */
   freeze(need = 0): void {
     if (!this.memtables[0].written) this.memtables.shift()
-    this.memtables.unshift(new Memtable(this.#arenas.take(need + 4096)))
+    this.memtables.unshift(new Memtable(this.#arenas.take(Memtable.arenaBytes(need))))
     this.#frozen()
   }
 

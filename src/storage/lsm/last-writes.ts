@@ -1,6 +1,5 @@
 /** Upper bounds of the newest version of each storage id and each key, which show without a seek that they are unchanged. */
 import { knobs, type Timestamp } from '../../base/index.ts'
-import { hashKey } from './hash.ts'
 import { SearchKey } from './order.ts'
 
 /** Limit: the bounds of keys, which share them by their hash. */
@@ -14,6 +13,12 @@ export class LastWrites {
   /** Undefined until the first question about a key, so that a node without such questions hashes nothing. */
   #keyBounds: Float64Array | undefined
   readonly #key = new SearchKey()
+  readonly #charge: (bytes: number) => void
+
+  /** @param charge accounts for the bounds of keys */
+  constructor(charge: (bytes: number) => void) {
+    this.#charge = charge
+  }
 
   /** @param key one of the storage's */
   of(storage: number, key?: Uint8Array): Timestamp {
@@ -22,15 +27,18 @@ export class LastWrites {
   }
 
   #ofKey(key: Uint8Array): Timestamp {
-    this.#keyBounds ??= new Float64Array(keySlots).fill(Math.max(...this.#bounds))
+    if (this.#keyBounds === undefined) {
+      this.#keyBounds = new Float64Array(keySlots).fill(Math.max(...this.#bounds))
+      this.#charge(this.#keyBounds.byteLength)
+    }
     this.#key.set(key)
-    return this.#keyBounds[hashKey(this.#key.view, 0, key.length) & (keySlots - 1)]
+    return this.#keyBounds[this.#key.hash & (keySlots - 1)]
   }
 
-  noteKey(view: DataView, start: number, length: number, timestamp: Timestamp): void {
+  noteKey(hash: number, timestamp: Timestamp): void {
     const bounds = this.#keyBounds
     if (bounds === undefined) return
-    const slot = hashKey(view, start, length) & (keySlots - 1)
+    const slot = hash & (keySlots - 1)
     if (timestamp > bounds[slot]) bounds[slot] = timestamp
   }
 

@@ -111,9 +111,9 @@ export class LsmEngine implements Engine {
   readonly #set: TableSet
   readonly #cache: BlockCache
   readonly #retention: Retention
-  readonly #reader = new LsmReader()
+  readonly #reader: LsmReader
   readonly #dead: DeadSpans
-  readonly #lastWrites = new LastWrites()
+  readonly #lastWrites: LastWrites
   readonly #compactor: Compactor
   readonly #feedback: ScanFeedback
   readonly #mover: TableMover
@@ -154,6 +154,8 @@ export class LsmEngine implements Engine {
     this.#settings = settings
     this.#set = set
     this.#cache = cache
+    this.#reader = new LsmReader(cache)
+    this.#lastWrites = new LastWrites((bytes) => (cache.pinnedBytes += bytes))
     this.reads = cache.reads
     this.#retention = new Retention(set.collected)
     set.currentCollected = () => this.#retention.collected
@@ -592,10 +594,7 @@ export class LsmEngine implements Engine {
       memtableEntries,
       levels,
       fileBytes: tiers?.warmBytes ?? this.#set.liveFiles().reduce((sum, { bytes }) => sum + bytes, 0),
-      blockCacheBytes: this.#cache.bytes + (this.#cache.shared?.usedBytes ?? 0),
-      indexBytes: this.#cache.pinnedBytes,
-      blockCacheHits: this.#cache.hits,
-      blockCacheMisses: this.#cache.misses,
+      ...this.#cache.stats(),
       flushes: this.#flushes,
       compactions: this.#compactor.compactions,
       bytesFlushed: this.#bytesFlushed,
@@ -657,7 +656,7 @@ export class LsmEngine implements Engine {
 
   /** Begins a new memtable with room for a write set of `need` arena bytes. */
   #freeze(need: number): void {
-    const memtable = new Memtable(this.#arenas.take(need + 4096))
+    const memtable = new Memtable(this.#arenas.take(Memtable.arenaBytes(need)))
     // A memtable that nothing was written to is just too small: there is nothing in it to flush.
     if (!this.#memtables[0].written) this.#memtables[0] = memtable
     else this.#memtables = [memtable, ...this.#memtables]

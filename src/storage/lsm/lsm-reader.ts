@@ -6,15 +6,17 @@
  * Not here: scans (merge-cursor.ts).
  */
 
-import { END, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, knobs, probe, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Found, Slab, Span } from '../engine.ts'
+import type { StoredColumns } from './columnar/stored-columns.ts'
 import { readTuples } from './columnar/tuple-buffer.ts'
-import { filterHas, hashKey } from './hash.ts'
+import { filterHas } from './hash.ts'
 import { storageIdBytes } from './key-counts.ts'
 import type { LevelTable } from './level-table.ts'
 import { lengthMask, type MemtableTree } from './memtable/memtable-tree.ts'
 import { type BoundView, compareAt, firstEndingAfter, SearchKey } from './order.ts'
 import { deletionBit, type Run } from './run.ts'
+import type { BlockCache } from './sstable/block-cache.ts'
 import type { TableFile } from './sstable/table-file.ts'
 import type { Version } from './version.ts'
 
@@ -24,6 +26,8 @@ export class LsmFound implements Found {
   valueEnd = 0
   timestamp: Timestamp = 0
   acceptsColumns = false
+  isScan = false
+  cachedIn: Slab | undefined = undefined
   keyStart = 0
   /** What the read waits for. */
   wantedFile: TableFile | undefined
@@ -65,16 +69,26 @@ export class LsmFound implements Found {
   }
 }
 
+/** Returns a row of a column block as a tuple. */
+function rebuild(columns: StoredColumns, row: number, found: Found): void {
+  readTuples.reserve(columns.longestEntry)
+  found.slab = readTuples.slab
+  found.valueStart = readTuples.at
+  found.valueEnd = readTuples.at = columns.writeValue(row, readTuples.slab, readTuples.at)
+}
+
 export class LsmReader {
   readonly #key = new SearchKey()
   readonly #end = new SearchKey()
-  #hash = 0
-  #hashed = false
+  readonly #cache: BlockCache
+
+  constructor(cache: BlockCache) {
+    this.#cache = cache
+  }
 
   get(memtables: readonly MemtableTree[], version: Version, key: Uint8Array, at: Timestamp, found: LsmFound): Step {
     const wanted = this.#key
     wanted.set(key)
-    this.#hashed = false
     found.timestamp = 0
     const storage = key.length < storageIdBytes ? -1 : wanted.view.getUint32(0)
     for (let i = 0; i < memtables.length; i++) {
@@ -152,6 +166,25 @@ export class LsmReader {
     const { view, length } = this.#key
     if (compareAt(view, 0, length, start.view, 0, start.length) < 0) return -1
     if (!last && !this.#mayHave(file)) return -1
+    if (found.isScan || file.index.count < knobs.minRowCacheBlocks) return this.#inFile(file, at, last, found)
+    const { rows, reads } = this.#cache
+    if (rows.get(file.number, this.#key, at, found)) {
+      probe('rowCacheHits')
+      this.#cache.hits++
+      reads.blocksHit++
+      found.loaded = undefined
+      return ROW
+    }
+    const step = this.#inFile(file, at, last, found)
+    if (step !== ROW || at < meta.newest || !rows.admits(this.#key)) return step
+    if (found.slab.columns !== undefined) rebuild(found.slab.columns as StoredColumns, found.valueStart, found)
+    rows.add(file.number, this.#key, found)
+    return ROW
+  }
+
+  /** As `#inTable`, for a key within the table's bounds. */
+  #inFile(file: TableFile, at: Timestamp, last: boolean, found: LsmFound): Step | -1 {
+    const { view, length } = this.#key
     let block = file.blockOf(view, 0, length, at)
     // What is in memory is looked at as quickly as the filter, which spares reads from disk.
     if (last && file.slots[block] === undefined && !this.#mayHave(file)) return -1
@@ -176,11 +209,7 @@ export class LsmReader {
   }
 
   #mayHave(file: TableFile): boolean {
-    if (!this.#hashed) {
-      this.#hash = hashKey(this.#key.view, 0, this.#key.length)
-      this.#hashed = true
-    }
-    return filterHas(file.filter, this.#hash)
+    return filterHas(file.filter, this.#key.hash >>> 0)
   }
 
   #inBlock(run: Run, i: number, keyLength: number, found: LsmFound): Step {
@@ -195,10 +224,7 @@ export class LsmReader {
       return ROW
     }
     if (columns !== undefined) {
-      readTuples.reserve(columns.longestEntry)
-      found.slab = readTuples.slab
-      found.valueStart = readTuples.at
-      found.valueEnd = readTuples.at = columns.writeValue(i, readTuples.slab, readTuples.at)
+      rebuild(columns, i, found)
       return ROW
     }
     found.slab = run

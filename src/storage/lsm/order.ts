@@ -4,6 +4,8 @@
  * Not here: keys as values of their own (../key-order.ts).
  */
 import { knobs } from '../../base/index.ts'
+import { hashKey } from './hash.ts'
+
 /** Negative, zero or positive as a's key sorts before, with or after b's. Both are known to agree up to `from`. */
 export function compareAt(
   a: DataView,
@@ -76,6 +78,15 @@ export class SearchKey {
   bytes: Uint8Array = smallArray(Uint8Array, 64)
   view: DataView = new DataView(this.bytes.buffer, this.bytes.byteOffset, 64)
   length = 0
+  #hash = 0
+  #isHashed = false
+
+  /** As a signed integer, which V8 need not box. */
+  get hash(): number {
+    if (!this.#isHashed) this.#hash = hashKey(this.view, 0, this.length) | 0
+    this.#isHashed = true
+    return this.#hash
+  }
 
   set(key: Uint8Array): void {
     this.setRange(key, 0, key.length)
@@ -91,6 +102,7 @@ export class SearchKey {
     if (length <= 64) for (let i = 0; i < length; i++) bytes[i] = from[start + i]
     else bytes.set(from.subarray(start, start + length))
     this.length = length
+    this.#isHashed = false
   }
 }
 

@@ -30,7 +30,7 @@ export class ViewReader {
   readonly #io: Io
   readonly #source: ViewSource
   readonly #cache: BlockCache
-  readonly #reader = new LsmReader()
+  readonly #reader: LsmReader
   readonly #sources = new SourcePool(SharedMemtableFeed)
   readonly #memtablesById = new Map<number, SharedMemtable>()
   readonly #files = new Map<number, TableFile>()
@@ -54,6 +54,7 @@ export class ViewReader {
     this.#io = io
     this.#source = source
     this.#cache = new BlockCache(cache.ownBytes)
+    this.#reader = new LsmReader(this.#cache)
     this.#cache.share(io, cache, thread)
     this.reads = this.#cache.reads
   }

@@ -221,10 +221,11 @@ export class RowFetch {
         for (let k = i + 1; k < this.count; k++) if (this.#copyStarts[k] === unfetched) tx.want(this.#key(k, true))
       }
       found.acceptsColumns = acceptsColumns
+      found.isScan = this.count > knobs.maxCachedFetchRows
       try {
         step = tx.get(key)
       } finally {
-        found.acceptsColumns = false
+        found.acceptsColumns = found.isScan = false
       }
       if (step === WAIT) return this.#wait(x)
       if (step === END) continue
@@ -232,6 +233,8 @@ export class RowFetch {
       const { slab, valueStart, timestamp } = found
       if (slab.columns !== undefined)
         batch.add(slab, found.keyStart!, found.keyStart! + length, valueStart, 0, timestamp)
+      else if (slab === found.cachedIn)
+        batch.add(slab, valueStart - length, valueStart, valueStart, found.valueEnd, timestamp)
       else this.#addCopy(keys, start, start + length, slab, valueStart, found.valueEnd, timestamp)
     }
     return ROW

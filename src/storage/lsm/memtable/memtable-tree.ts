@@ -1,9 +1,9 @@
 /**
  * Searches in a memtable: a B+-tree of versions in one flat SharedArrayBuffer, which other threads flush and read.
  *
- *   arena   [ write set │ version headers ][ node ][ write set │ … ]          grows upwards, never moves
+ *   arena   [ write set │ version headers ][ node ][ write set │ … ] … [ hash index ]     grows upwards, never moves
  *
- *   version header (24 bytes)   timestamp f64 │ key start u32 │ key length u32 (bit 31: superseded) │ value length + 1 u32
+ *   version header (24 bytes)   timestamp f64 │ key start u32 │ key length u32 (bit 31: superseded) │ value length + 1 u32 │ chain u32
  *   leaf    count │ prefix length │ next │ previous │ newest f64 │ prefix × 4 │ key words × 64 │ headers × 64
  *   inner   count │ prefix length │  –   │  –       │  –         │ prefix × 4 │ key words × 64 │ headers × 64 │ children × 64
  *
@@ -12,6 +12,8 @@
  * man's normalized keys" of Graefe and Larson, 2001). A write set is
  * copied into the arena as it is; headers point into it. Versions of a key lie newest first; a version that follows a
  * newer one is marked superseded. Slots are never removed, so nodes only split.
+ *
+ * Point reads skip the tree: a chained hash index has the newest version of each key. Invariant: a chain's addresses descend.
  *
  * Not here: inserts (memtable.ts), reading in order (memtable-feed.ts).
  */
@@ -29,6 +31,10 @@ export const slotsAt = wordsAt + fanout
 export const childrenAt = slotsAt + fanout
 export const storageMask = 0xfff
 export const lengthMask = 0x7fff_ffff
+/** The word of a version header that has the next header of its hash chain. */
+export const chainAt = 5
+/** The hash index takes at most this share of an arena. */
+export const indexShare = 1 / 32
 
 export abstract class MemtableTree implements Slab {
   readonly buffer: SharedArrayBuffer
@@ -36,6 +42,9 @@ export abstract class MemtableTree implements Slab {
   readonly view: DataView
   readonly words: Uint32Array
   readonly doubles: Float64Array
+  /** The first word of the hash index, and its number of buckets - 1. */
+  protected readonly indexAt: number
+  protected readonly bucketMask: number
   /** Bytes of the arena in use. */
   used = 64
   entries = 0
@@ -63,6 +72,9 @@ export abstract class MemtableTree implements Slab {
     this.view = new DataView(arena)
     this.words = new Uint32Array(arena)
     this.doubles = new Float64Array(arena)
+    const buckets = 2 ** (31 - Math.clz32(indexShare * this.words.length))
+    this.indexAt = this.words.length - buckets
+    this.bucketMask = buckets - 1
   }
 
   /** Returns the live keys of a storage id, or undefined if they were not counted. */
@@ -120,8 +132,21 @@ export abstract class MemtableTree implements Slab {
     return storage < 0 ? this.entries > 0 : this.storages[storage & storageMask] === 1
   }
 
-  /** The header of the first version at or behind (key, at), if it is of that key, else 0. */
+  /** Returns the header of the key's newest version up to `at`, or 0. */
   find(key: SearchKey, at: Timestamp): number {
+    const { words, view } = this
+    const { length } = key
+    for (let header = words[this.indexAt + (key.hash & this.bucketMask)]; header !== 0;) {
+      const at32 = header >>> 2
+      if (words[at32 + 3] === length && compareAt(view, words[at32 + 2], length, key.view, 0, length) === 0)
+        return this.doubles[header >>> 3] <= at ? header : this.#findOlder(key, at)
+      // A reader on another thread may see any link while the chain changes.
+      header = words[at32 + chainAt] < header ? words[at32 + chainAt] : 0
+    }
+    return 0
+  }
+
+  #findOlder(key: SearchKey, at: Timestamp): number {
     let leaf = this.seek(key.view, 0, key.length, at)
     let slot = this.slot
     if (slot === this.words[leaf]) {

@@ -3,13 +3,16 @@
 import { assert, type Timestamp } from '../../../base/index.ts'
 import type { WriteSetReader } from '../../../encoding/index.ts'
 import { checkKeyLength } from '../../key-order.ts'
+import { hashKey } from '../hash.ts'
 import { KeyCounts, storageIdBytes } from '../key-counts.ts'
 import type { LastWrites } from '../last-writes.ts'
 import { commonPrefix, compareAt, keyWord } from '../order.ts'
 import { MemtableHead } from './memtable-head.ts'
 import {
+  chainAt,
   childrenAt,
   fanout,
+  indexShare,
   lengthMask,
   MemtableTree,
   prefixAt,
@@ -35,6 +38,7 @@ export class Memtable extends MemtableTree {
   /** @param arena its memory, of any former contents. */
   constructor(arena: SharedArrayBuffer) {
     super(arena)
+    this.words.fill(0, this.indexAt)
     this.root = this.#node(leafWords)
     this.firstLeaf = this.root
   }
@@ -62,12 +66,17 @@ export class Memtable extends MemtableTree {
   }
 
   get capacity(): number {
-    return this.buffer.byteLength
+    return 4 * this.indexAt
   }
 
   /** Whether a write set fits, splits at their worst included. */
   fits(bytes: number, count: number): boolean {
     return this.used + Memtable.need(bytes, count) <= this.capacity
+  }
+
+  /** Returns the size of an arena in which `need` bytes fit. */
+  static arenaBytes(need: number): number {
+    return Math.ceil((need + 4096) / (1 - indexShare))
   }
 
   /** Arena bytes that a write set takes at most. */
@@ -110,8 +119,12 @@ export class Memtable extends MemtableTree {
         this.storages[storage & storageMask] = 1
         lastWrites?.note(storage, timestamp)
       }
-      lastWrites?.noteKey(this.view, shift + reader.keyStart, keyLength, timestamp)
-      this.#insert(header)
+      const hash = hashKey(this.view, shift + reader.keyStart, keyLength) | 0
+      lastWrites?.noteKey(hash, timestamp)
+      const bucket = this.indexAt + (hash & this.bucketMask)
+      // Read before the tree's search, so that their cache misses overlap.
+      this.words[word + chainAt] = this.words[bucket]
+      this.#insert(header, bucket)
       header += headerBytes
     }
     if (timestamp > this.newest) this.newest = timestamp
@@ -121,13 +134,27 @@ export class Memtable extends MemtableTree {
     head?.endWrite(this.root, this.depth, this.used, this.entries)
   }
 
-  #insert(header: number): void {
+  /** Marks a key's newest version as superseded by `header`, whose chain it leaves. */
+  #supersede(old: number, header: number): void {
+    const { words } = this
+    words[(old >>> 2) + 3] |= supersededBit
+    let link = (header >>> 2) + chainAt
+    while (words[link] > old) link = (words[link] >>> 2) + chainAt
+    assert(words[link] === old, 'the timestamps of one key never go back, so the hash index has its newest version')
+    words[link] = words[(old >>> 2) + chainAt]
+  }
+
+  /** @param bucket the key's word of the hash index. The header already links to its chain */
+  #insert(header: number, bucket: number): void {
     const { words, view } = this
     const at32 = header >>> 2
     const keyStart = words[at32 + 2]
     const keyLength = words[at32 + 3]
     const timestamp = this.doubles[header >>> 3]
-    if (this.#appendLeaf !== 0 && this.#append(header, keyStart, keyLength, timestamp)) return
+    if (this.#appendLeaf !== 0 && this.#append(header, keyStart, keyLength, timestamp)) {
+      words[bucket] = header
+      return
+    }
     const leaf = this.seek(view, keyStart, keyLength, timestamp)
     const { slot } = this
     const count = words[leaf]
@@ -144,7 +171,7 @@ export class Memtable extends MemtableTree {
           words[(next >>> 2) + 4] = words[at32 + 4]
           return
         }
-        words[(next >>> 2) + 3] |= supersededBit
+        this.#supersede(next, header)
       }
     } else {
       const nextLeaf = words[leaf + 2]
@@ -153,7 +180,7 @@ export class Memtable extends MemtableTree {
         if (this.#sameKey(next, keyStart, keyLength)) {
           assert(this.doubles[next >>> 3] < timestamp, 'a replaced version is found where it is')
           if (words[(next >>> 2) + 4] !== 0) this.keyCounts.add(view, keyStart, keyLength, -1)
-          words[(next >>> 2) + 3] |= supersededBit
+          this.#supersede(next, header)
         }
       }
     }
@@ -162,6 +189,7 @@ export class Memtable extends MemtableTree {
       const same = words[leaf + wordsAt + slot - 1] === word && this.#sameKey(before, keyStart, keyLength)
       assert(!same, 'the timestamps of one key never go back')
     }
+    words[bucket] = header
     this.entries++
     if (slot === 0) {
       this.#lowerSeparators(header)

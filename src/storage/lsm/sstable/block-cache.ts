@@ -11,9 +11,10 @@
  */
 import { knobs, probe } from '../../../base/index.ts'
 import { type Io, PeriodicTask } from '../../../io/index.ts'
-import type { ReadCounts } from '../../engine.ts'
+import type { EngineStats, ReadCounts } from '../../engine.ts'
 import type { SharedCache } from '../../engine-view.ts'
 import type { Run } from '../run.ts'
+import { RowCache } from './row-cache.ts'
 import { SharedBlocks } from './shared-blocks.ts'
 
 interface CachedBlock {
@@ -28,11 +29,15 @@ interface CachedBlock {
 const overheadBytes = 600
 const maintenanceMs = 250
 
+/** The row cache takes up to an eighth of the total. */
+const rowCacheBytes = (totalBytes: number): number => Math.min(knobs.maxRowCacheBytes, totalBytes / 8)
+
 export class BlockCache {
   #totalBytes: number
   /** With worker threads: holds the blocks' bytes for all of them. This cache then has the objects around those. */
   shared: SharedBlocks | undefined
   #maintenance: PeriodicTask | undefined
+  readonly rows: RowCache
   bytes = 0
   /** The indexes and filters of open tables. */
   pinnedBytes = 0
@@ -48,11 +53,12 @@ export class BlockCache {
 
   constructor(budgetBytes: number) {
     this.#totalBytes = budgetBytes
+    this.rows = new RowCache(rowCacheBytes(budgetBytes))
   }
 
   /** The room for blocks. They keep a quarter of the total, however much is pinned. */
   get budgetBytes(): number {
-    return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes - this.#lentBytes)
+    return Math.max(this.#totalBytes / 4, this.#totalBytes - this.pinnedBytes - this.rows.bytes - this.#lentBytes)
   }
 
   /**
@@ -65,8 +71,18 @@ export class BlockCache {
     return false
   }
 
+  stats(): Pick<EngineStats, 'blockCacheBytes' | 'indexBytes' | 'blockCacheHits' | 'blockCacheMisses'> {
+    return {
+      blockCacheBytes: this.bytes + this.rows.bytes + (this.shared?.usedBytes ?? 0),
+      indexBytes: this.pinnedBytes,
+      blockCacheHits: this.hits,
+      blockCacheMisses: this.misses,
+    }
+  }
+
   resize(bytes: number): void {
     this.#totalBytes = bytes
+    this.rows.resize(rowCacheBytes(bytes))
   }
 
   lend(bytes: number): void {
@@ -77,7 +93,7 @@ export class BlockCache {
   /** Keeps only `ownBytes` for this thread, until `stop`. */
   share(io: Io, { blocks, ownBytes }: SharedCache, thread: number): void {
     const shared = (this.shared = new SharedBlocks(blocks, thread, io.threads!))
-    this.#totalBytes = ownBytes
+    this.resize(ownBytes)
     const drop = (memories: ReadonlySet<ArrayBufferLike>): void => this.#dropViews(memories)
     this.#maintenance = new PeriodicTask(io, 'shared block cache', maintenanceMs, () => shared.maintain(drop)).start()
   }

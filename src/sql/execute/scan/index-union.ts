@@ -3,9 +3,12 @@
  * apart by their keys.
  */
 import { ROW, type Step } from '../../../base/index.ts'
-import { keyText } from '../../../transaction/index.ts'
+import { ByteWriter } from '../../../encoding/index.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Concatenation } from '../prefetch.ts'
+import { StringTable } from '../vector/string-table.ts'
+
+const rowKey = new ByteWriter(256)
 
 export class IndexUnion extends Operator {
   readonly scans: readonly Operator[]
@@ -14,7 +17,7 @@ export class IndexUnion extends Operator {
   readonly label: string
   readonly condition: string
   readonly #rows = new Concatenation()
-  #seen = new Set<string>()
+  #seen = new StringTable()
   #bytes = 0
 
   constructor(scans: readonly Operator[], key: number, label: string, condition: string) {
@@ -44,18 +47,19 @@ export class IndexUnion extends Operator {
     }
   }
   #isNew(x: Execution): boolean {
-    const bytes: Uint8Array = x.r[this.key]
-    const key = keyText(bytes, 0, bytes.length)
-    if (this.#seen.has(key)) return false
-    this.#seen.add(key)
-    this.#bytes += 64 + key.length
-    x.grow(64 + key.length)
+    const seen = this.#seen
+    const { count, size } = seen
+    rowKey.reset()
+    rowKey.raw(x.r[this.key])
+    if (seen.numberOf(rowKey.slab, 0, rowKey.length, true) < count) return false
+    this.#bytes += seen.size - size
+    x.grow(seen.size - size)
     return true
   }
   #forget(x: Execution): void {
     x.shrink(this.#bytes)
     this.#bytes = 0
-    if (this.#seen.size > 0) this.#seen = new Set()
+    if (!this.#seen.clear()) this.#seen = new StringTable()
   }
   close(x: Execution): void {
     this.#rows.close(x)

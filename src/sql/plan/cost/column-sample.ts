@@ -98,6 +98,11 @@ export function restOf({ nullFraction, commonFrequencies }: ColumnStatistics): n
 
 const samples = new WeakMap<ColumnStatistics, WeakMap<Type, ColumnSample>>()
 
+function sampleOf(statistics: ColumnStatistics, type: Type): ColumnSample {
+  const byType = getOrInsert(samples, statistics, () => new WeakMap())
+  return getOrInsert(byType, type, () => new ColumnSample(statistics, type))
+}
+
 /** Returns `use`'s estimate, or undefined if a sampled value makes it raise an error. */
 export function withSample(
   statistics: ColumnStatistics,
@@ -105,10 +110,22 @@ export function withSample(
   context: TypeContext,
   use: (sample: ColumnSample) => number | undefined,
 ): number | undefined {
-  const byType = getOrInsert(samples, statistics, () => new WeakMap())
-  const sample = getOrInsert(byType, type, () => new ColumnSample(statistics, type))
+  const sample = sampleOf(statistics, type)
   sample.context = context
   return unlessDbError(() => use(sample))
+}
+
+/** Returns the frequency of a common value. A cached plan calls it at each execution. */
+export function frequencyIn(
+  statistics: ColumnStatistics,
+  type: Type,
+  context: TypeContext,
+): (value: Value) => number | undefined {
+  const sample = sampleOf(statistics, type)
+  return (value) => {
+    sample.context = context
+    return unlessDbError(() => sample.frequency(value))
+  }
 }
 
 /** A column in an equijoin, with its number of distinct values. */

@@ -28,7 +28,7 @@ import { matchesKey } from '../paths/key-bounds.ts'
 import { isInteger } from '../paths/key-values.ts'
 import { startsWithFunction } from '../paths/like-prefix.ts'
 import type { PlanBuilder, PlanScope } from '../scope.ts'
-import { joinFraction, restOf, withSample } from './column-sample.ts'
+import { frequencyIn, joinFraction, restOf, withSample } from './column-sample.ts'
 import { derivedColumn, maxDerivedLevels } from './derived-columns.ts'
 import { membershipFraction, searchFraction } from './element-estimate.ts'
 import { foresee, fractionByValues } from './foreseen-values.ts'
@@ -485,8 +485,8 @@ function frequencies(
   const isSkewed =
     commonFrequencies[0] * distinct > skew || Math.min(rare, commonFrequencies.at(-1)!) * distinct < 1 / skew
   if (!isSkewed && foresee(scope, operand)?.varies !== false) return undefined
-  const [type, { types }] = [typeOf(scope, oid), scope.builder.context]
-  return (value) => withSample(statistics, type, types, (sample) => sample.frequency(value)) ?? rare
+  const frequency = frequencyIn(statistics, typeOf(scope, oid), scope.builder.context.types)
+  return (value) => frequency(value) ?? rare
 }
 
 /** @param less the comparison holds if its left side is the smaller one */

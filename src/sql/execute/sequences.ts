@@ -8,7 +8,7 @@
  *   key   u32 2 │ u32 storage id of the sequence        value   reserved value in text form │ ' ' │ t or f (was it handed out)
  */
 
-import { DbError, knobs, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
+import { DbError, getOrInsert, knobs, ROW, type Step, storageIds, WAIT } from '../../base/index.ts'
 import { ByteWriter } from '../../encoding/index.ts'
 import {
   readForUpdate,
@@ -129,8 +129,8 @@ export class Sequences {
   #nextOwn(relation: RelationDescriptor, info: SequenceInfo): number | bigint {
     const state = this.#state(relation)
     const value = state.called ? advance(relation.name, info, state.last) : state.last
-    const ahead = BigInt(info.increment) > 0n ? value > state.reserved : value < state.reserved
-    const wrapped = info.cycle && value !== state.last + BigInt(info.increment)
+    const ahead = limitsOf(info).increment > 0n ? value > state.reserved : value < state.reserved
+    const wrapped = info.cycle && value !== state.last + limitsOf(info).increment
     if (ahead || wrapped || state.reserved === value) this.#reserve(relation.storage, info, state, value)
     state.last = value
     state.called = true
@@ -154,7 +154,7 @@ export class Sequences {
     }
     const state = this.#states.get(storage)!
     counter.allow((limit) => {
-      if (limit < BigInt(info!.min) || limit > BigInt(info!.max)) return false
+      if (limit < limitsOf(info!).min || limit > limitsOf(info!).max) return false
       if (increment > 0 ? limit <= state.reserved : limit >= state.reserved) return true
       this.#write(storage, BigInt(limit), true)
       state.reserved = BigInt(limit)
@@ -201,7 +201,7 @@ export class Sequences {
     const relation = lockSequence(x.session, sequence)
     const info = relation.sequence!
     x.session.requireWritable('setval()', relation)
-    if (value < BigInt(info.min) || value > BigInt(info.max)) {
+    if (value < limitsOf(info).min || value > limitsOf(info).max) {
       throw new DbError(
         'numeric_value_out_of_range',
         `setval: value ${value} is out of bounds for sequence "${relation.name}" (${info.min}..${info.max})`,
@@ -340,11 +340,11 @@ export class Sequences {
   }
 
   #reserve(storage: number, info: SequenceInfo, state: State, value: bigint): void {
-    const increment = BigInt(info.increment)
+    const { increment, min, max } = limitsOf(info)
     let reserved = value + increment * step
-    if (increment > 0n && reserved > BigInt(info.max)) reserved = BigInt(info.max)
-    if (increment < 0n && reserved < BigInt(info.min)) reserved = BigInt(info.min)
-    if (info.cycle && (reserved === BigInt(info.max) || reserved === BigInt(info.min))) reserved = value
+    if (increment > 0n && reserved > max) reserved = max
+    if (increment < 0n && reserved < min) reserved = min
+    if (info.cycle && (reserved === max || reserved === min)) reserved = value
     this.#write(storage, reserved, true)
     state.reserved = reserved
   }
@@ -370,7 +370,7 @@ export class Sequences {
       )
       return this.#nextShared(x, relation)
     }
-    state.last = state.called ? state.last + BigInt(info.increment) : state.last
+    state.last = state.called ? state.last + limitsOf(info).increment : state.last
     state.called = true
     this.#lendBlock(storage)
     return safe(state.last)
@@ -432,7 +432,7 @@ export class Sequences {
     this.#states.delete(storage)
     let reserved: State | undefined
     await this.#change(storage, (stored) => {
-      const increment = BigInt(info.increment)
+      const { increment, min, max } = limitsOf(info)
       // When nobody has reserved any since, values that are left of this node's own come next.
       const unused = own?.called && stored?.called && own.reserved === stored.value
       const first =
@@ -442,8 +442,8 @@ export class Sequences {
             ? advance(relation.name, info, unused ? own.last : stored.value)
             : stored.value
       let last = first + increment * (size - 1n)
-      if (increment > 0n && last > BigInt(info.max)) last = first + ((BigInt(info.max) - first) / increment) * increment
-      if (increment < 0n && last < BigInt(info.min)) last = first + ((BigInt(info.min) - first) / increment) * increment
+      if (increment > 0n && last > max) last = first + ((max - first) / increment) * increment
+      if (increment < 0n && last < min) last = first + ((min - first) / increment) * increment
       reserved = { last: first, called: false, reserved: last, info }
       return { value: last, called: true }
     })
@@ -521,18 +521,30 @@ function lockSequence({ catalog, running: x }: Execution['session'], sequence: n
   return relation
 }
 
+type Limits = Readonly<Record<'increment' | 'min' | 'max', bigint>>
+const parsedLimits = new WeakMap<SequenceInfo, Limits>()
+
+/** The catalog has them as text. */
+function limitsOf(info: SequenceInfo): Limits {
+  return getOrInsert(parsedLimits, info, () => ({
+    increment: BigInt(info.increment),
+    min: BigInt(info.min),
+    max: BigInt(info.max),
+  }))
+}
+
 function advance(name: string, info: SequenceInfo, last: bigint): bigint {
-  const increment = BigInt(info.increment)
+  const { increment, min, max } = limitsOf(info)
   const next = last + increment
-  if (increment > 0n && next > BigInt(info.max)) {
-    if (info.cycle) return BigInt(info.min)
+  if (increment > 0n && next > max) {
+    if (info.cycle) return min
     throw new DbError(
       'sequence_generator_limit_exceeded',
       `nextval: reached maximum value of sequence "${name}" (${info.max})`,
     )
   }
-  if (increment < 0n && next < BigInt(info.min)) {
-    if (info.cycle) return BigInt(info.max)
+  if (increment < 0n && next < min) {
+    if (info.cycle) return max
     throw new DbError(
       'sequence_generator_limit_exceeded',
       `nextval: reached minimum value of sequence "${name}" (${info.min})`,

@@ -76,6 +76,7 @@ function lockTarget(session: CallContext, { database }: Backend, { type, mode, k
 function lockState(session: CallContext, withHeld: boolean) {
   const responses = collect(session, locks, withHeld).map(([, response]) => response)
   const owners = new Map<Owner | undefined, Backend>()
+  if (!withHeld && responses.every((one) => one.waits.length === 0)) return { owners, waits: [], held: [] }
   for (const backend of responses.flatMap((one) => one.backends))
     owners.set(backend.pid, backend).set(backend.transaction, backend)
   owners.delete(undefined)

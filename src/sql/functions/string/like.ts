@@ -164,6 +164,8 @@ function badEscape(): DbError {
 /** SQL's regular expressions as advanced ones: % is .*, _ is a dot; two escape-quotes mark what substring returns. */
 export function similarPattern(pattern: string, escapeChar: string): string {
   if (escapeChar.length > 1 && [...escapeChar].length > 1) throw badEscape()
+  if (!pattern.includes('[') && (escapeChar === '' || !pattern.includes(escapeChar)))
+    return `^(?:${pattern.replace(/[%_(\\.^$]/g, (c) => similarLetters.get(c)!)})$`
   let out = '^(?:'
   let quotes = 0
   let after = false

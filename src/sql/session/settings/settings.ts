@@ -418,8 +418,10 @@ export class Settings {
 
   set(name: string, value: string | undefined, local: boolean): void {
     const key = name.toLowerCase()
-    if (value === undefined) checkChangeable(name)
-    const checked = value === undefined ? undefined : checkSetting(name, value, this.get('DateStyle'))
+    // Pools set the same values for each request.
+    const isChecked = value === undefined || value === this.#values.get(key)
+    if (isChecked) checkChangeable(name)
+    const checked = isChecked ? value : checkSetting(name, value, this.get('DateStyle'))
     // Once it has been set it is known, and empty, for as long as the session lasts.
     if (key.includes('.') && this.find(key) === undefined) this.#initial.set(key, '')
     this.#undo.push({ number: this.#changes++, key, before: this.#values.get(key), local })

@@ -121,8 +121,9 @@ function controlFunctions(): void {
 
 /** The splitmix32 sequence, as fractions of 1. */
 function seeded(seed: number): () => number {
-  let state = Number.parseInt(hash('sha1', String(seed)).slice(0, 8), 16) | 0
+  let state: number | undefined
   return () => {
+    state ??= Number.parseInt(hash('sha1', String(seed)).slice(0, 8), 16) | 0
     state = (state + 0x9e37_79b9) | 0
     const a = Math.imul(state ^ (state >>> 16), 0x21f0_aaad)
     const b = Math.imul(a ^ (a >>> 15), 0x735a_2d97)

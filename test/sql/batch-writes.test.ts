@@ -222,6 +222,39 @@ test('only the rows of a BEFORE trigger or of a function with effects leave the 
   assert.equal((await s.admin.query(chained)).rowCount, 500)
 })
 
+test('COPY leaves the bytes, errors and trigger calls of the row writer', async (t) => {
+  await using s = await server({ ...small, prefetchWindowRows: 70 })
+  const lines = (from: number, to: number, odd: Record<number, string> = {}): string =>
+    Array.from({ length: to - from + 1 }, (_, i) => from + i)
+      .map((g) => `${odd[g] ?? `e${g}\t${g}\t${g % 10}\t${g % 7 === 0 ? 'é' : g % 5 === 0 ? '\\N' : 'b'.repeat(g)}`}\n`)
+      .join('')
+  const run = async (batchExecution: boolean): Promise<unknown[]> => {
+    setKnobs({ ...knobs, batchExecution })
+    await s.admin.query(`${rich}; alter table t add body text;
+      create trigger a after insert on t for each row when (new.n % 50 = 0) execute function note()`)
+    const found: unknown[] = []
+    const copy = (text: string): Promise<unknown> =>
+      copyIn(s.admin, 'copy t (email, n, p, body) from stdin', text).catch(({ code, where, detail }) => [code, where, detail])
+    found.push(await copy(lines(1, 200)))
+    await s.admin.query('drop trigger a on t')
+    found.push(await copy(lines(201, 400)), await storedEntries(s), await s.admin.rows('table log'))
+    found.push(await copy(lines(401, 600, { 450: 'e3\t1\t1\tx', 452: 'f\tbad\t1\tx' })))
+    found.push(await copy(lines(401, 600, { 450: 'e449\t1\t1\tx' })))
+    found.push(await copy(lines(401, 600, { 450: 'f\t1\t11\tx' })))
+    await s.admin.query("select setval('t_id_seq', 1000), setval('t_seq_seq', 1000)")
+    found.push(await copy(lines(401, 600, { 450: 'f\t-7\t1\tx' })), await s.admin.rows(drawn))
+    await s.admin.query('drop table t')
+    return found
+  }
+  const single = t.mock.method(RowWriter.prototype, 'insert').mock
+  const batched = await run(true)
+  assert.equal(single.callCount(), 2 + 4, 'the duplicates and the rows of the log')
+  assert.deepEqual(batched, await run(false))
+  const errors = batched.slice(4, 8) as string[][]
+  assert.equal(errors.map(([code]) => code).join(' '), '23505 23505 23503 23514')
+  assert.deepEqual([errors[0][1], batched[8]], ['COPY t, line 50', [['1050'], ['1050']]])
+})
+
 test('batches queue the checks and actions of foreign keys', async () => {
   await using s = await server(small)
   const outcomes = await compare(s, [

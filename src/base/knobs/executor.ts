@@ -8,6 +8,8 @@ export const executorKnobs = {
   indexOnlyCascades: fastPath(),
   /** A writer asks for batches of this many rows even if it checks the clock more often. It yields between rows. */
   minWriteBatchRows: threshold(256, 1, 3),
+  /** Fewer rows of COPY are written one by one. */
+  minCopyBatchRows: threshold(16, 1),
   /** Fewer checks run one by one. */
   minKeyBatchChecks: threshold(64, 2, 1),
   /** The same where locks need requests. Prefetching takes fewer round trips, but more CPU. */

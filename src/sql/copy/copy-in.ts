@@ -19,7 +19,6 @@ import { requireCapability } from '../catalog/table-traits.ts'
 import { bindCondition, contextOf } from '../ddl/context.ts'
 import { isRestoring } from '../ddl/table/pending-key.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
-import { checkParentsLater } from '../execute/constraints/foreign-keys.ts'
 import { closeTransitions } from '../execute/constraints/transition-tables.ts'
 import type { TableTriggers } from '../execute/constraints/triggers.ts'
 import { type Eval, Execution, suspended } from '../execute/execution.ts'
@@ -27,9 +26,8 @@ import { oncePerRow, type RowEval } from '../execute/journal.ts'
 import { PartitionRouter } from '../execute/modify/partition-router.ts'
 import { PartitionTargets } from '../execute/modify/partition-targets.ts'
 import type { RowWriter } from '../execute/modify/row-writer.ts'
-import { forEachPrefetched } from '../execute/prefetch.ts'
 import { Progress } from '../execute/progress.ts'
-import { isDry, type SequenceValue, speculationOf } from '../execute/speculation.ts'
+import { type SequenceValue, speculationOf } from '../execute/speculation.ts'
 import { checkedInput } from '../execute/user-calls.ts'
 import { compile } from '../plan/expressions/compile.ts'
 import { compileDefault, standaloneWriter } from '../plan/modify/plan-modify.ts'
@@ -40,11 +38,10 @@ import { rebuildWait } from '../session/transaction/outdated-keys.ts'
 import { lockTable } from '../session/transaction/table-locks.ts'
 import type { Portal, RowSink } from '../session-api.ts'
 import { bpcharOid, textOid, varcharOid } from '../types/oids.ts'
-import { decodeUtf8 } from '../types/string/code-points.ts'
 import { TextType } from '../types/string/text.ts'
 import type { Type, Value } from '../types/type.ts'
-import { rowBytes } from '../types/value-bytes.ts'
 import { BinaryReader } from './binary-reader.ts'
+import { CopyWriter, decodeSlices, hasBeforeTriggers, readColumns } from './copy-writer.ts'
 import { CsvReader } from './csv-reader.ts'
 import {
   type CopyOptions,
@@ -59,16 +56,6 @@ import { type CellParser, cellParser } from './plain-cells.ts'
 import { carriesExpiry, parseExpiry } from './row-expiry.ts'
 
 const passesAsciiOn: ReadonlySet<number> = new Set([textOid, varcharOid, bpcharOid])
-
-/** A converted row that needs locks, and waits for a window of such rows to fill. */
-interface QueuedRow {
-  readonly values: Value[]
-  readonly writer: RowWriter
-  readonly line: number
-  /** For tables with triggers: the record's text for errors, and what currval() shows to the triggers. */
-  readonly record: string
-  readonly sequences: readonly SequenceValue[] | undefined
-}
 
 interface Cells {
   readonly values: (string | null)[] | undefined
@@ -92,7 +79,7 @@ export class CopyIn implements Portal {
   #plain: RecordReader | undefined
   #cellParsers: readonly (CellParser | undefined)[] = []
   /** Of columns whose text goes into the row as it stands. */
-  #slices: readonly (ValueSlice | undefined)[] = []
+  #isSliced: readonly boolean[] = []
   #binary: BinaryReader | undefined
   #state: 'new' | 'reading' | 'ending' | 'checking' | 'committing' = 'new'
   #writer!: RowWriter
@@ -111,10 +98,7 @@ export class CopyIn implements Portal {
   #timer: Timer | undefined
   #progress!: Progress
   #headerDone = false
-  /** Rows above the table's committed ones are written at once, without locks or look-ups. */
-  #appends = false
-  #queue: QueuedRow[] = []
-  #queuedBytes = 0
+  #rows!: CopyWriter
 
   constructor(
     session: StatementContext & StatementLifecycle,
@@ -222,7 +206,7 @@ export class CopyIn implements Portal {
     builder.running = this.#x
     this.#progress = new Progress(tx, 'copy', 'COPY FROM', this.#relation.oid)
     this.#openReader()
-    this.#slices = this.#passedOn()
+    this.#isSliced = this.#passedOn()
     if (this.#relation.partitioning !== undefined) {
       const leaves = leavesOf(session.catalog, this.#relation)
       const made = leaves.map((leaf) => [leaf.oid, standaloneWriter(builder, leaf).writer] as const)
@@ -235,11 +219,11 @@ export class CopyIn implements Portal {
         late: (_x, late) => late,
       })
     }
-    const { triggers } = writer.options
-    this.#begun = triggers
-    this.#appends = writer.appendable && triggers === undefined && this.#parts === undefined
-    writer.onRepeatedRow = (x, { values, line }) => this.#locate(writer.duplicate(x, values, access.primary), '', line)
-    this.#running = this.#statement(triggers)
+    this.#begun = writer.options.triggers
+    this.#rows = new CopyWriter(this.#x, writer, this.#progress, (error, place, line) =>
+      this.#locate(error, place, line),
+    )
+    this.#running = this.#rows.begin()
     this.#state = 'reading'
     return END
   }
@@ -260,38 +244,13 @@ export class CopyIn implements Portal {
   }
 
   /** Texts that nobody looks at on their way into the row need not become strings. */
-  #passedOn(): (ValueSlice | undefined)[] {
-    const { generated, checks, indexes, unordered, exclusions, belongs, triggers, access } = this.#writer.options
-    const seen =
-      [generated, checks, indexes, unordered, exclusions].some((list) => list.length > 0) ||
-      belongs !== undefined ||
-      this.#relation.constraints.some((c) => c.type === 'f') ||
-      triggers !== undefined ||
-      this.#where
+  #passedOn(): boolean[] {
+    const read = this.#where === undefined ? readColumns(this.#writer) : undefined
     // Any other text for NULL could stand among plain ones.
-    if (seen || (this.#options.format !== 'csv' && this.#options.null !== '\\N')) return []
-    return this.#columns.map((c, i) =>
-      this.#types[i] instanceof TextType && passesAsciiOn.has(c.type) && !access.keyColumns.includes(c.number)
-        ? new ValueSlice()
-        : undefined,
+    if (read === undefined || (this.#options.format !== 'csv' && this.#options.null !== '\\N')) return []
+    return this.#columns.map(
+      (c, i) => this.#types[i] instanceof TextType && passesAsciiOn.has(c.type) && !read.has(c.number),
     )
-  }
-
-  /** Makes strings of the slices, for all that looks at values; tells whether there were any. */
-  #settle(values: Value[]): boolean {
-    let found = false
-    for (const c of this.#columns) {
-      const value = values[c.number - 1]
-      if (!(value instanceof ValueSlice)) continue
-      values[c.number - 1] = decodeUtf8(value.bytes, value.start, value.end)
-      found = true
-    }
-    return found
-  }
-
-  *#statement(triggers: TableTriggers | undefined): Generator<Step, void, void> {
-    if (triggers !== undefined) yield* triggers.begin(this.#x, 'insert')
-    while (this.#appends && this.#writer.claimTail(this.#x) === WAIT) yield WAIT
   }
 
   copyIn(chunk: Uint8Array): Step {
@@ -357,11 +316,7 @@ export class CopyIn implements Portal {
       }
       this.#running = undefined
       if (x.tick()) return YIELD
-      if (this.#appends && x.tx.overlay.backlog !== undefined && this.#writer.claimTail(x) === WAIT) {
-        this.#session.blocker = x.blocker
-        return WAIT
-      }
-      const sequences = this.#appends || speculation === undefined ? undefined : []
+      const sequences = this.#rows.appends || speculation === undefined ? undefined : []
       let values: Value[] | undefined
       let kept = false
       try {
@@ -373,6 +328,10 @@ export class CopyIn implements Portal {
         }
         kept = values !== undefined && this.#finishRow(values)
       } catch (error) {
+        if (error instanceof DbError && /^2[23]/.test(error.sqlstate) && !this.#rows.isEmpty && !this.#rows.fillsWindows) {
+          this.#running = this.#failAfterQueue(error)
+          continue
+        }
         if (error !== suspended) throw error
         this.#session.blocker = x.blocker
         return x.suspendedStep
@@ -387,37 +346,23 @@ export class CopyIn implements Portal {
       if (kept) this.#add(values!, sequences)
       else if (values !== undefined) this.#progress.excluded++
       if (values !== undefined) continue
-      if (this.#state === 'reading' || this.#queue.length === 0) return this.#wantMore()
-      this.#writeQueue()
+      const rows = this.#rows
+      rows.charge()
+      if (rows.isEmpty || (this.#state === 'reading' && rows.fillsWindows)) return this.#wantMore()
+      this.#running = rows.flush()
     }
+  }
+
+  /** The error of a queued row comes first. */
+  *#failAfterQueue(error: DbError): Generator<Step, void, void> {
+    yield* this.#rows.flush()
+    throw error
   }
 
   #add(values: Value[], sequences: readonly SequenceValue[] | undefined): void {
-    const x = this.#x
     const writer = this.#writer
-    if (this.#appends && writer.append(x, values, writer.keyView(x, values), this.#line)) {
-      checkParentsLater(x, writer.options.access, values, undefined)
-      this.#progress.done++
-      return
-    }
-    this.#settle(values)
-    const record = writer.options.triggers === undefined ? '' : this.#record()
-    const row = { values, writer, line: this.#line, record, sequences }
-    // A default that reads tables must see the rows before its own.
-    const batches = x.tx.isRemote('lock') && x.tableCalls === 0
-    if (!batches && this.#queue.length === 0) this.#running = this.#write(row)
-    else if (
-      this.#queue.push(row) >= knobs.prefetchWindowRows ||
-      (this.#queuedBytes += rowBytes(values)) > knobs.prefetchWindowBytes ||
-      !batches
-    )
-      this.#writeQueue()
-  }
-
-  #writeQueue(): void {
-    this.#running = forEachPrefetched(this.#x, this.#queue, (row) => this.#write(row))
-    this.#queue = []
-    this.#queuedBytes = 0
+    const record = hasBeforeTriggers(writer) ? this.#record() : ''
+    this.#running = this.#rows.add({ values, writer, line: this.#line, record, sequences })
   }
 
   /** The values of the next complete record. */
@@ -504,12 +449,8 @@ export class CopyIn implements Portal {
           continue
         }
       }
-      const slice = this.#slices[i]
-      if (slice !== undefined && (this.#types[i] as TextType).fits(end - start, c.typmod)) {
-        slice.bytes = bytes
-        slice.start = start
-        slice.end = end
-        values[c.number - 1] = slice
+      if (this.#isSliced[i] && (this.#types[i] as TextType).fits(end - start, c.typmod)) {
+        values[c.number - 1] = new ValueSlice().set(bytes, start, end)
         continue
       }
       const cell = bytes.toString('latin1', start, end)
@@ -572,12 +513,9 @@ export class CopyIn implements Portal {
       this.#writer.load(x, values)
       if (this.#where(x, values) !== true) return false
     }
-    if (this.#parts !== undefined) {
-      this.#settle(values)
-      this.#writer = this.#parts.of(x, values)!
-    }
+    if (this.#parts !== undefined) this.#writer = this.#parts.of(x, values)!
     // Triggers come before constraints.
-    if (this.#writer.options.triggers === undefined) this.#complete(values)
+    if (!hasBeforeTriggers(this.#writer)) this.#complete(values)
     return true
   }
 
@@ -587,7 +525,7 @@ export class CopyIn implements Portal {
     } catch (error) {
       if (!(error instanceof DbError)) throw error
       // Once more, for an error that shows the row.
-      if (!this.#settle(values)) throw this.#locate(error, this.#record())
+      if (!decodeSlices(values)) throw this.#locate(error, this.#record())
       this.#complete(values)
     }
   }
@@ -622,32 +560,6 @@ export class CopyIn implements Portal {
   #locate(error: DbError, place = '', line = this.#line): DbError {
     error.where = `COPY ${this.#relation.name}, line ${line}${place}`
     return error
-  }
-
-  *#write({ writer, line, record, sequences, values: given }: QueuedRow): Generator<Step, void, void> {
-    const x = this.#x
-    const { triggers } = writer.options
-    let values: Value[] | undefined = given
-    for (const [sequence, value] of sequences ?? []) this.#session.currvals.note(sequence, value)
-    if (triggers !== undefined) {
-      values = yield* triggers.row(x, 'before', 'insert', undefined, values)
-      if (values === undefined) return
-      try {
-        yield* writer.completing(x, values)
-      } catch (error) {
-        throw error instanceof DbError ? this.#locate(error, record, line) : error
-      }
-    }
-    const key = writer.keyOf(x, values)
-    try {
-      yield* writer.insert(x, values, key)
-    } catch (error) {
-      throw error instanceof DbError ? this.#locate(error, '', line) : error
-    }
-    checkParentsLater(x, writer.options.access, values, undefined)
-    if (this.#begun?.keeps) yield* this.#begun.keep(x, 'insert', undefined, values)
-    if (triggers !== undefined) yield* triggers.after(x, 'insert', undefined, values)
-    if (!isDry(x)) this.#progress.done++
   }
 
   copyDone(): Step {
@@ -695,7 +607,10 @@ export class CopyIn implements Portal {
     return this.#session.ready()
   }
   close(): void {
-    if (this.#state !== 'new') this.#progress.end()
+    if (this.#state !== 'new') {
+      this.#progress.end()
+      this.#rows.close()
+    }
     this.#timer?.cancel()
     this.#checks?.return()
     this.#running?.return()

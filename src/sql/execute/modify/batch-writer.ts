@@ -12,6 +12,7 @@ import { compareRanges, forNoKeyUpdate, forUpdate } from '../../../transaction/i
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import { settled } from '../settled.ts'
+import { noNulls } from '../vector/arena.ts'
 import type { Batch } from '../vector/batch.ts'
 import { BatchEntries, boxing, hasVectors } from './batch-entries.ts'
 import { claims, type KeyNeed, lockCurrent } from './batch-locks.ts'
@@ -24,8 +25,11 @@ import { isUnconstrained, unchanged } from './write-inputs.ts'
 
 /** A batch that is ready to be written. */
 export interface BatchWrite {
-  /** Writes one row, and begins when it is called (../settled.ts). Returns undefined if it declines the row. */
-  readonly write: (row: number) => Writing<boolean> | undefined
+  /**
+   * Writes one row, and begins when it is called (../settled.ts). Returns undefined if it declines the row.
+   * @param line see `Transaction.append`
+   */
+  readonly write: (row: number, line?: number) => Writing<boolean> | undefined
   /** Returns the keys that `write` locks for a row. */
   readonly needs: (row: number) => KeyNeed[]
 }
@@ -49,6 +53,8 @@ export interface Insertion {
   readonly observer?: RowObserver | undefined
   /** The attribute numbers whose values are known only when their row is written, and are not NULL (late-columns.ts). */
   readonly late?: readonly number[]
+  /** The rows have passed `RowWriter.complete`. */
+  readonly isComplete?: boolean
 }
 
 /** The columns that an observer and some indexes need as values. */
@@ -93,10 +99,11 @@ class EntryKeys {
 export function batchInsertion(
   x: Execution,
   writer: RowWriter,
-  { mayAppend, observer, late }: Insertion,
+  { mayAppend, observer, late, isComplete }: Insertion,
 ): ((rows: Batch) => BatchWrite) | undefined {
   const { access, indexes, unordered } = writer.options
-  if (!writer.takesBatches || !completesBatches(writer) || unordered.some(({ prepare }) => prepare)) return undefined
+  if (!writer.takesBatches || unordered.some(({ prepare }) => prepare)) return undefined
+  if (isComplete ? access.tableLayout !== undefined : !completesBatches(writer)) return undefined
   if (!indexes.every((index) => hasVectors(index) && !index.access.info.deferrable)) return undefined
   const { tx } = x
   const hasRowIds = access.keyColumns.length === 0
@@ -113,7 +120,7 @@ export function batchInsertion(
   }
   return (rows) => {
     probe('batchWrites')
-    const [declined, tuples] = [violations(x, writer, rows, late), tuplesOf(writer, rows)]
+    const [declined, tuples] = [isComplete ? noNulls : violations(x, writer, rows, late), tuplesOf(writer, rows)]
     const keys = primaryKeys(writer, rows)
     const entries = indexes.map((index) => new BatchEntries(x, writer, index, rows))
     const valuesOf = boxing(writer, rows, boxed)
@@ -123,12 +130,12 @@ export function batchInsertion(
       const unique = [...(hasRowIds ? [] : [key]), ...entry.keys.filter((_, k) => entry.compared[k] > 0)]
       return unique.map((one) => ({ key: one.copy(), mode: forNoKeyUpdate, use: 'claim' }))
     }
-    const write: BatchWrite['write'] = (row) => {
+    const write: BatchWrite['write'] = (row, line) => {
       if (!writeKey(row)) return undefined
       if (hasRowIds) key.i64(x.session.sequences.nextRowId(tx, access.descriptor.storage))
       if (!entry.fill(entries, row, key.buffer, key.length)) return undefined
       encoder.encodeVectors(x, tuples, row, key.length)
-      const isAppended = appends && tx.append(key.buffer, key.length, encoder.bytes, encoder.length)
+      const isAppended = appends && tx.append(key.buffer, key.length, encoder.bytes, encoder.length, line)
       if (isAppended) writer.noteAppended(x)
       else if (claimKeys()) tx.put(key.copy(), encoder.bytes, 0, encoder.length)
       else return undefined

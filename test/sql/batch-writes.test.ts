@@ -222,19 +222,40 @@ test('only the rows of a BEFORE trigger or of a function with effects leave the 
   assert.equal((await s.admin.query(chained)).rowCount, 500)
 })
 
+function copyIn(client: Server['admin'], sql: string, text: string): Promise<void> {
+  return new Promise((resolve, reject) =>
+    client.query({
+      submit: (connection: any) => connection.query(sql),
+      handleCopyInResponse(connection: any) {
+        connection.sendCopyFromChunk(Buffer.from(text))
+        connection.endCopyFrom()
+      },
+      handleError: reject,
+      handleCommandComplete() {},
+      handleReadyForQuery: () => resolve(),
+    }),
+  )
+}
+
 test('COPY leaves the bytes, errors and trigger calls of the row writer', async (t) => {
   await using s = await server({ ...small, prefetchWindowRows: 70 })
   const lines = (from: number, to: number, odd: Record<number, string> = {}): string =>
     Array.from({ length: to - from + 1 }, (_, i) => from + i)
       .map((g) => `${odd[g] ?? `e${g}\t${g}\t${g % 10}\t${g % 7 === 0 ? 'é' : g % 5 === 0 ? '\\N' : 'b'.repeat(g)}`}\n`)
       .join('')
+  const single = t.mock.method(RowWriter.prototype, 'insert').mock
   const run = async (batchExecution: boolean): Promise<unknown[]> => {
     setKnobs({ ...knobs, batchExecution })
     await s.admin.query(`${rich}; alter table t add body text;
       create trigger a after insert on t for each row when (new.n % 50 = 0) execute function note()`)
+    single.resetCalls()
     const found: unknown[] = []
     const copy = (text: string): Promise<unknown> =>
-      copyIn(s.admin, 'copy t (email, n, p, body) from stdin', text).catch(({ code, where, detail }) => [code, where, detail])
+      copyIn(s.admin, 'copy t (email, n, p, body) from stdin', text).catch(({ code, where, detail }) => [
+        code,
+        where,
+        detail,
+      ])
     found.push(await copy(lines(1, 200)))
     await s.admin.query('drop trigger a on t')
     found.push(await copy(lines(201, 400)), await storedEntries(s), await s.admin.rows('table log'))
@@ -246,7 +267,6 @@ test('COPY leaves the bytes, errors and trigger calls of the row writer', async 
     await s.admin.query('drop table t')
     return found
   }
-  const single = t.mock.method(RowWriter.prototype, 'insert').mock
   const batched = await run(true)
   assert.equal(single.callCount(), 2 + 4, 'the duplicates and the rows of the log')
   assert.deepEqual(batched, await run(false))
@@ -269,6 +289,18 @@ test('batches queue the checks and actions of foreign keys', async () => {
   ])
   assert.deepEqual(failures(outcomes), ['23503', '23503'])
   assert.equal((outcomes.at(-1) as { rows: number }[][])[1][0].rows, 402)
+})
+
+test('a cascade gives its rows to the batch writer', async (t) => {
+  await using s = await server(small)
+  const single = t.mock.method(RowWriter.prototype, 'delete').mock
+  await s.admin.query(`create table p (id int primary key); insert into p select generate_series(0, 199); ${table(3000)}; ${indexes};
+    alter table t add p int references p on delete cascade; update t set p = id * 7 % 200; create index on t (p)`)
+  await s.admin.query('checkpoint')
+  await s.admin.query('begin; update t set i = 1 where id % 11 = 0; delete from p where id % 3 > 0; commit')
+  assert.equal(single.callCount(), 0)
+  const left = await s.admin.one('select count(*)::int from generate_series(1, 3000) id where id * 7 % 200 % 3 = 0')
+  for (const keys of await storedEntries(s)) assert.equal(keys.length, left)
 })
 
 test('an insert does not read ahead of a CTE that writes, or of a sequence', async () => {

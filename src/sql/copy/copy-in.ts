@@ -328,7 +328,12 @@ export class CopyIn implements Portal {
         }
         kept = values !== undefined && this.#finishRow(values)
       } catch (error) {
-        if (error instanceof DbError && /^2[23]/.test(error.sqlstate) && !this.#rows.isEmpty && !this.#rows.fillsWindows) {
+        if (
+          error instanceof DbError &&
+          /^2[23]/.test(error.sqlstate) &&
+          !this.#rows.isEmpty &&
+          !this.#rows.fillsWindows
+        ) {
           this.#running = this.#failAfterQueue(error)
           continue
         }

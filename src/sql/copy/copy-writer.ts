@@ -108,6 +108,7 @@ export class CopyWriter {
     const x = this.#x
     const { values } = row
     const isBatched = this.#prepare !== undefined
+    if (!hasBeforeTriggers(row.writer)) this.#progress.done++
     if (!isBatched && this.#append(row)) return x.tx.overlay.backlog && this.catchUp()
     // A default that reads tables must see the rows before its own.
     const mayWait = (isBatched || this.fillsWindows) && x.tableCalls === 0
@@ -147,7 +148,7 @@ export class CopyWriter {
       if (x.tick()) yield YIELD
       if (batch?.write(i, row.line) === undefined) yield* this.#append(row) ? settled(undefined) : this.#write(row)
       else if (this.#triggers !== undefined) yield* this.#written(row.writer, row.values)
-      else this.#count(row.writer, row.values)
+      else checkParentsLater(x, row.writer.options.access, row.values, undefined)
     }
     yield* this.catchUp()
   }
@@ -166,7 +167,7 @@ export class CopyWriter {
 
   #append({ writer, values, line }: CopiedRow): boolean {
     const isAppended = this.appends && writer.append(this.#x, values, writer.keyView(this.#x, values), line)
-    if (isAppended) this.#count(writer, values)
+    if (isAppended) checkParentsLater(this.#x, writer.options.access, values, undefined)
     return isAppended
   }
 
@@ -178,6 +179,7 @@ export class CopyWriter {
     if (hasBeforeTriggers(writer)) {
       values = yield* writer.options.triggers!.row(x, 'before', 'insert', undefined, values)
       if (values === undefined) return
+      if (!isDry(x)) this.#progress.done++
       try {
         yield* writer.completing(x, values)
       } catch (error) {
@@ -195,14 +197,9 @@ export class CopyWriter {
 
   *#written(writer: RowWriter, values: readonly Value[]): Writing {
     const x = this.#x
-    this.#count(writer, values)
+    checkParentsLater(x, writer.options.access, values, undefined)
     if (this.#triggers?.keeps) yield* this.#triggers.keep(x, 'insert', undefined, values)
     if (writer.options.triggers !== undefined) yield* writer.options.triggers.after(x, 'insert', undefined, values)
-  }
-
-  #count(writer: RowWriter, values: readonly Value[]): void {
-    checkParentsLater(this.#x, writer.options.access, values, undefined)
-    if (!isDry(this.#x)) this.#progress.done++
   }
 }
 

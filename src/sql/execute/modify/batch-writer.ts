@@ -212,11 +212,12 @@ export function batchUpdate(
   }
 }
 
-/** As `batchInsertion`. */
+/** As `batchInsertion`. @param lock replaces `lockCurrent` for rows that the caller has locked and read since */
 export function batchDeletion(
   x: Execution,
   writer: RowWriter,
   observer: RowObserver | undefined,
+  lock: typeof lockCurrent = lockCurrent,
 ): ((keyOf: RowKeys, rows: Batch) => BatchWrite) | undefined {
   const { indexes, unordered } = writer.options
   if (!writer.takesBatches || !indexes.every(hasVectors)) return undefined
@@ -236,7 +237,7 @@ export function batchDeletion(
     const valuesOf = boxing(writer, rows, boxed)
     const write: BatchWrite['write'] = (row) => {
       const key = keyOf(row)
-      const isFirst = entry.fill(entries, row, key) ? lockCurrent(x, key, forUpdate) : undefined
+      const isFirst = entry.fill(entries, row, key) ? lock(x, key, forUpdate) : undefined
       if (isFirst === undefined) return undefined
       for (let k = 0; k < entries.length; k++)
         if (entry.compared[k] >= 0) tx.delete(entry.keys[k].buffer, entry.keys[k].length, isFirst)

@@ -69,7 +69,7 @@ function claimNow({ tx }: Execution, key: Uint8Array): Step {
 }
 
 /** Whether the transaction has not written the row, and hence none of its index entries. */
-function isUnwritten({ tx: { overlay } }: Execution, key: Uint8Array): boolean {
+export function isUnwritten({ tx: { overlay } }: Execution, key: Uint8Array): boolean {
   return overlay.find(key) < 0 && overlay.staged(storageOfKey(key)) === undefined
 }
 

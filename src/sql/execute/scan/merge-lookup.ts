@@ -3,6 +3,7 @@ import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { copyOf } from '../../../encoding/index.ts'
 import {
   batchCapacity,
+  type ColumnsRead,
   compareAt,
   compareKeys,
   type EngineCursor,
@@ -17,6 +18,8 @@ import type { Execution } from '../execution.ts'
 
 /** Estimate: the entries that cost as much to read as the seek before them. */
 const minBatch = 4
+/** Estimate: the entries that may be skipped for each match, if no tuples are rebuilt and the caller prepares each batch. */
+const columnReach = 128
 
 /** Finds the newest versions of the entries that begin with each key. Of equal keys, the first gets them. */
 export class MergeLookup {
@@ -28,6 +31,9 @@ export class MergeLookup {
   hasMisses = false
   /** Set if the keys lie too far apart for a scan at another node. */
   hasGivenUp = false
+  /** While set, `next` returns YIELD instead of replacing `batch`. */
+  keepsBatch = false
+  readonly #columns: ColumnsRead | undefined
   readonly #keys: RunMerge
   readonly #cursor: EngineCursor
   readonly #firstRequest: number
@@ -44,8 +50,12 @@ export class MergeLookup {
   #lastStart = 0
   #lastLength = 0
 
-  /** @param keys finished, not empty, and within one storage */
-  constructor(x: Execution, keys: ExternalSorter) {
+  /**
+   * @param keys finished, not empty, and within one storage
+   * @param columns the caller reads only these, and accepts column blocks
+   */
+  constructor(x: Execution, keys: ExternalSorter, columns?: ColumnsRead) {
+    this.#columns = columns
     const [start, high] = keys.bounds()
     this.#keys = new RunMerge(keys.runs)
     this.#high = high
@@ -62,18 +72,12 @@ export class MergeLookup {
       if (step !== ROW) return step
       const record = (this.record = this.#keys.record)
       if (this.at < 0 || this.at >= this.#count) {
-        const read = this.#read(x)
+        const read = this.keepsBatch ? YIELD : this.#read(x)
         if (read === END) return this.#finish()
         if (read !== ROW) return read
       }
-      const { slabs, slab, keyStart, keyEnd } = this.batch
       const length = record.keyEnd - record.keyStart
-      let order = -1
-      for (let at = this.at; at < this.#count; this.at = ++at) {
-        const prefix = Math.min(length, keyEnd[at] - keyStart[at])
-        order = compareAt(slabs[slab[at]].view, keyStart[at], prefix, record.slab.view, record.keyStart, length)
-        if (order >= 0) break
-      }
+      const order = this.#skipTo(record)
       if (order < 0) continue
       if (order === 0) {
         this.#lastSlab = record.slab
@@ -87,6 +91,31 @@ export class MergeLookup {
       this.#keys.advance()
       if (++this.#passed % knobs.rowsPerClockCheck === 0 && x.spent) return YIELD
     }
+  }
+
+  /** Moves to the first entry that is not below the key, by a galloping search, and returns their order. -1 if there is none. */
+  #skipTo(key: RunCursor): number {
+    let low = this.at
+    let high = this.#count
+    let order = -1
+    for (let stride = 1; low < high; stride *= 2) {
+      const at = order < 0 ? Math.min(low + stride, high) - 1 : (low + high) >>> 1
+      const found = this.#compare(at, key)
+      if (found < 0) low = at + 1
+      else {
+        high = at
+        order = found
+      }
+    }
+    this.at = low
+    return order
+  }
+
+  #compare(at: number, key: RunCursor): number {
+    const { slabs, slab, keyStart, keyEnd } = this.batch
+    const length = key.keyEnd - key.keyStart
+    const prefix = Math.min(length, keyEnd[at] - keyStart[at])
+    return compareAt(slabs[slab[at]].view, keyStart[at], prefix, key.slab.view, key.keyStart, length)
   }
 
   #hadEntry({ slab, keyStart, keyEnd }: RunCursor): boolean {
@@ -111,13 +140,14 @@ export class MergeLookup {
       const requests = x.tx.run.requests - this.#firstRequest
       this.hasGivenUp = requests > knobs.maxSparseLookupRequests + this.#passed / 256
       if (this.hasGivenUp) return END
-      const isDense = 8 * this.#hits >= this.#count || x.tx.isRemote('lock')
+      const reach = this.#columns === undefined ? 8 : columnReach
+      const isDense = reach * this.#hits >= this.#count || x.tx.isRemote('lock')
       this.#limit = isDense ? Math.min(batchCapacity, 4 * this.#limit) : Math.max(minBatch, this.#limit >> 2)
       // The current key may have further entries.
       if (this.at >= 0 && !this.#hadEntry(this.record)) this.#cursor.seek(copyOf(slab.bytes, keyStart, keyEnd))
       this.#isReading = true
     }
-    const step = this.#cursor.next(this.#limit)
+    const step = this.#cursor.next(this.#limit, this.#columns !== undefined, this.#columns)
     if (step === WAIT) {
       x.blocker = this.#cursor
       return WAIT

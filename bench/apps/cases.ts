@@ -10,6 +10,11 @@ export interface Case {
   readonly once?: boolean
   /** Like `once`, and is not reported. */
   readonly untimed?: boolean
+  /**
+   * Of a VACUUM: the name of the untimed DELETE before it. The case's figures are those of both statements, and of the flush and the
+   * compactions that LatticeDB runs for them.
+   */
+  readonly cleansUpAfter?: string
 }
 
 export function times<T>(count: number, make: (index: number) => T): T[] {

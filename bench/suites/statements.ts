@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import pg from 'pg'
 import { type Case, statementOf } from '../apps/cases.ts'
-import { isCluster, type Reading, type SystemName } from '../figures.ts'
+import { isCluster, ownSystems, type Reading, type SystemName } from '../figures.ts'
 import { closedLoop, progress, type Run, type Side, type Suite, settle } from '../suite.ts'
 import { minCpuSeconds, type System, startSystem } from '../systems.ts'
 
@@ -58,6 +58,8 @@ export async function compareStatements(run: Run, workload: Workload): Promise<v
     .filter((one) => isWanted(one) || changesData(one))
   if (cases.length === 0 && workload.load === undefined) return
   const expected = new Map<Case, { count: number; digest: string }>()
+  /** By name: the first run of a case on the current system. */
+  const costs = new Map<string, { ms: number; cpuSeconds: number }>()
 
   const check = (one: Case, side: Side, rows: readonly unknown[][]): void => {
     const lines = rows.map((row) => JSON.stringify(row, (_, value) => (typeof value === 'bigint' ? `${value}` : value)))
@@ -72,14 +74,20 @@ export async function compareStatements(run: Run, workload: Workload): Promise<v
   }
 
   const measure = async (one: Case, side: Side, system: System, connection: Connection): Promise<Reading[]> => {
-    const cpuBefore = one.once ? system.cpuSeconds() : 0
+    const earlier = costs.get(one.cleansUpAfter ?? '') ?? { ms: 0, cpuSeconds: 0 }
+    const compacts = one.cleansUpAfter !== undefined && ownSystems.includes(side.name)
+    const cpuBefore = changesData(one) ? system.cpuSeconds() : 0
     const began = performance.now()
+    if (compacts) await connection.query('checkpoint')
     const rows = await connection.query(...statementOf(one, 0))
-    const value = performance.now() - began
+    if (compacts) await settle(system, (1000 * run.plan.caseSeconds) / 2)
+    const value = earlier.ms + performance.now() - began
+    const cpuSeconds = changesData(one) ? earlier.cpuSeconds + system.cpuSeconds() - cpuBefore : 0
+    costs.set(one.name, { ms: value, cpuSeconds })
     check(one, side, rows)
     if (!isWanted(one)) return []
     if (one.once) {
-      const cpuMs = 1000 * Math.max(minCpuSeconds, system.cpuSeconds() - cpuBefore)
+      const cpuMs = 1000 * Math.max(minCpuSeconds, cpuSeconds)
       const versus = side.name === 'three-nodes' ? 'standalone' : undefined
       return [
         { value, unit: 'ms', group: `${prefix}writes and DDL` },

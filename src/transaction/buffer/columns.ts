@@ -57,6 +57,18 @@ export class IntColumn {
     else this.#setBeyond(index, value)
   }
 
+  /** Sets neighbours with one page lookup. @param index a multiple of their number, which is a power of two up to 8 */
+  setAll(index: number, values: Int32Array): void {
+    const last = values.length - 1
+    this.set(index + last, values[last])
+    const isPaged = index >= this.#head.length
+    if (!isPaged && index + last >= this.#head.length) for (let i = 0; i < last; i++) this.set(index + i, values[i])
+    else {
+      const ints = isPaged ? this.#pages!.frame(index >>> intBits).ints : this.#head
+      for (let i = 0, at = isPaged ? index & intMask : index; i < last; i++) ints[at + i] = values[i]
+    }
+  }
+
   /** Returns its pages to the pager. */
   free(): void {
     this.#pages?.free()

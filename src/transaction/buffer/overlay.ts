@@ -54,6 +54,7 @@ const statementField = 5
 const olderField = 6
 const keyLengthField = 7
 const fields = 8
+const record = new Int32Array(fields)
 /** Limit: a version's number is a 32-bit offset. */
 const maxVersions = 250_000_000
 /** The tombstones of a row with an integer key and of one index entry. */
@@ -319,15 +320,15 @@ export class Overlay {
     if (value !== undefined) copyBytes(value, valueStart, valueEnd, bytes, this.#at + keyLength)
     const version = this.#next
     this.#next += fields
-    const records = this.#records
-    records.set(version + storageField, writes.place)
-    records.set(version + keyField, id)
-    records.set(version + slabField, slab)
-    records.set(version + startField, this.#at)
-    records.set(version + valueLengthField, value === undefined ? -1 : valueEnd - valueStart)
-    records.set(version + statementField, statement)
-    records.set(version + olderField, older)
-    records.set(version + keyLengthField, keyLength)
+    record[storageField] = writes.place
+    record[keyField] = id
+    record[slabField] = slab
+    record[startField] = this.#at
+    record[valueLengthField] = value === undefined ? -1 : valueEnd - valueStart
+    record[statementField] = statement
+    record[olderField] = older
+    record[keyLengthField] = keyLength
+    this.#records.setAll(version, record)
     writes.newest.set(id, version)
     writes.versions++
     if (value === undefined) writes.deletions++

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { END, knobs, setKnobs, WAIT } from '../../src/base/index.ts'
+import { EntryWriter } from '../../src/sql/execute/modify/index-writer.ts'
 import { RowWriter } from '../../src/sql/execute/modify/row-writer.ts'
 import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
 import { TextType } from '../../src/sql/types/string/text.ts'
@@ -411,6 +412,20 @@ test('an update, an upsert and a merge wait in row order, and build on what the 
     assert.equal((await storedEntries(s))[1].length, 600)
     await s.admin.query('drop table t')
   }
+})
+
+test('a deletion marks the listed rows of an expression index without computing their documents', async (t) => {
+  await using s = await server({ ...small, minListedRows: 1 })
+  const document = `(setweight(to_tsvector('english', coalesce(title, '')), 'A') || to_tsvector('english', body))`
+  await s.admin.query(`create table t (id int primary key, title text, body text);
+    insert into t select g, nullif('cats', repeat('cats', g % 2)), case when g % 10 > 0 then 'dogs' end ${series(1, 200)};
+    create index on t using gin (${document}); set enable_seqscan = off`)
+  const [, built] = await storedEntries(s)
+  const computed = t.mock.method(EntryWriter.prototype as any, 'columnValue').mock
+  await s.admin.query('delete from t where id + 0 > 100')
+  assert.equal(computed.callCount(), 10)
+  assert.equal((await storedEntries(s))[1].length, built.length + 90)
+  assert.equal(await s.admin.one(`select count(*)::int from t where ${document} @@ 'dog'`), 90)
 })
 
 test('a deletion heeds children and triggers', async () => {

@@ -76,3 +76,15 @@ export function constantExpression(value: Value): Expression {
 export function isPlain({ term }: Expression): boolean {
   return term?.register !== undefined || term?.constant !== undefined
 }
+
+/** Costly built-in functions, by their source in pg_proc, whose result is NULL only if an argument is. */
+const totalFunctions = /^(to_tsvector(_byid)?|tsvector_(setweight|concat)|textcat|lower|upper)$/
+
+/** Whether the row in the registers gives a value other than NULL, as far as that is known without computing it. */
+export function isSurelyNotNull(x: Execution, { constant, register, shape }: Term): boolean {
+  if (constant !== undefined) return constant.value !== null
+  if (register !== undefined) return (x.r[register] ?? null) !== null
+  if (shape?.kind === 'coalesce') return shape.args.some((arg) => isSurelyNotNull(x, arg))
+  const isTotal = shape?.kind === 'call' && totalFunctions.test(shape.name ?? '')
+  return isTotal && shape.args.every((arg) => isSurelyNotNull(x, arg))
+}

@@ -5,6 +5,7 @@ import { type EntrySink, type RowVersion, type TermSink, TermWriter } from '../.
 import { latestEntry } from '../../execute/modify/row-locks.ts'
 import type { RowWriter, Writing } from '../../execute/modify/row-writer.ts'
 import { isDry } from '../../execute/speculation.ts'
+import { isSurelyNotNull } from '../../execute/vector/term.ts'
 import type { Value } from '../../types/type.ts'
 import { ChunkWriter, markKey } from './list-format.ts'
 import { entryToken } from './tokens.ts'
@@ -36,7 +37,13 @@ export class ListedWriter extends InvertedWriter {
     for (let i = 0; i < columns.length && !isLoose; i++) isLoose = yield* this.#isLoose(x, entryToken('', i), key)
     if (isDry(x) || !this.includes(x, table, row)) return
     if (isLoose) this.replace(x, this.termsOf(x, row), key, [], key)
-    else if (columns.some((_, i) => this.columnValue(x, row, i) !== null)) this.#unlist(x, key)
+    else if (columns.some((_, i) => this.#hasValue(x, row, i))) this.#unlist(x, key)
+  }
+
+  #hasValue(x: Execution, row: readonly Value[], column: number): boolean {
+    const { exprs, vectors } = this.index
+    const term = exprs[column] && vectors?.columns[column].term
+    return (term !== undefined && isSurelyNotNull(x, term)) || this.columnValue(x, row, column) !== null
   }
 
   *#isLoose(x: Execution, token: Value, key: Uint8Array): Writing<boolean> {

@@ -42,6 +42,7 @@ export interface RowCheck {
   readonly values: readonly Value[]
   readonly prefetches: boolean
   readonly batched?: KeyCheck | undefined
+  /** Not a generator function of its own: V8 would make a prototype and a hidden class for each row. */
   run(x: Execution, values: readonly Value[]): Checking
   /** The types of the values, and a name shared by the checks whose `run` does the same. */
   shape(): { readonly name: string; readonly types: readonly Type[] }

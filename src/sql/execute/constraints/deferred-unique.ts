@@ -14,6 +14,7 @@ import { nextBatch } from '../awaited.ts'
 import type { Execution } from '../execution.ts'
 import { lock } from '../modify/row-locks.ts'
 import type { CompiledIndex, RowWriter, Writing } from '../modify/row-writer.ts'
+import type { IndexAccess } from '../tables.ts'
 import { queueCheck } from './checks.ts'
 
 /** @param alone what begins the index keys of all rows that are equal to the one written. */
@@ -32,14 +33,21 @@ export function checkLater(
     constraint,
     values: [alone, ...values],
     prefetches: true,
-    *run(y, [prefix, ...row]) {
-      if ((yield* rowsWith(y, writer, new Uint8Array(prefix))).length > 1) throw writer.duplicate(y, row, access)
-    },
+    run: (y, queued) => checkUnique(y, writer, access, queued),
     shape: () => ({
       name: `unique ${access.descriptor.oid}`,
       types: [builtinType(byteaOid), ...writer.options.access.types],
     }),
   })
+}
+
+function* checkUnique(
+  x: Execution,
+  writer: RowWriter,
+  index: IndexAccess,
+  [prefix, ...row]: readonly Value[],
+): Writing {
+  if ((yield* rowsWith(x, writer, new Uint8Array(prefix))).length > 1) throw writer.duplicate(x, row, index)
 }
 
 /** Returns the keys of the rows that have the value now, up to two. Others who write an equal one wait for the lock. */

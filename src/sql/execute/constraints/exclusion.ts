@@ -152,18 +152,25 @@ export function putExcluded(
     constraint: descriptor.constraints.find((c) => c.index === e.access.descriptor.oid),
     values: [key, ...values, ...row],
     prefetches: true,
-    *run(y, [rowKey, ...rest]) {
-      const indexed = rest.splice(0, e.holds.length)
-      // The row may be gone by now, or be another one.
-      if ((yield* latest(y, entryOf(e, indexed, rowKey))) !== ROW) return
-      const there = yield* findExcluding(y, writer, e, indexed, rowKey)
-      if (there !== undefined) throw writer.duplicate(y, rest, e.access, there.values)
-    },
+    run: (y, queued) => checkExcluded(y, writer, e, queued),
     shape: () => ({
       name: `exclusion ${e.access.descriptor.oid}`,
       types: [builtinType(byteaOid), ...e.holds.map((_, i) => typeAt(e, i)), ...types],
     }),
   })
+}
+
+function* checkExcluded(
+  x: Execution,
+  writer: RowWriter,
+  e: CompiledExclusion,
+  [rowKey, ...row]: readonly Value[],
+): Writing {
+  const indexed = row.splice(0, e.holds.length)
+  // The row may be gone by now, or be another one.
+  if ((yield* latest(x, entryOf(e, indexed, rowKey))) !== ROW) return
+  const there = yield* findExcluding(x, writer, e, indexed, rowKey)
+  if (there !== undefined) throw writer.duplicate(x, row, e.access, there.values)
 }
 
 export function deleteExcluded(

@@ -527,18 +527,11 @@ function* eachChild(
   let scan: ChildScan
   /** Children that were found and then were not there. One may have moved to a key that the scan has passed. */
   const vanished = new Set<string>()
-  function* visit(key: Uint8Array): Writing {
-    yield* lock(x, key, mode)
-    // Who was waited for may have deleted the child, or given it another parent.
-    if (!(yield* scan.stillHas(key))) {
-      if (!isDry(x) && x.tx.overlay.writtenBy(key) < 0) vanished.add(keyText(key, 0, key.length))
-      return
-    }
+  const change = (key: Uint8Array): Writing => {
     if (refuses) throw stillReferenced(x, parent, ref, oldKey)
-    // What the snapshot does not show is not to be changed behind its back.
-    if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
-    yield* applyAction(x, table, writer!, key, ref, action, values, writerOf)
+    return applyAction(x, table, writer!, key, ref, action, values, writerOf)
   }
+  const visit = (key: Uint8Array): Writing => visitChild(x, scan, key, mode, vanished, change)
   for (let known = -1; vanished.size > known;) {
     scan = new ChildScan(x, table, constraint.columns, wanted, { latest: known < 0 || 'again', keepsDeleted: !refuses })
     known = vanished.size
@@ -554,6 +547,21 @@ function* eachChild(
       scan.close()
     }
   }
+}
+
+/** Locks a child and changes it, or else adds its key to `vanished`. */
+function* visitChild(
+  x: Execution,
+  scan: ChildScan,
+  key: Uint8Array,
+  mode: number,
+  vanished: Set<string>,
+  change: (key: Uint8Array) => Writing,
+): Writing {
+  yield* lock(x, key, mode)
+  // Who was waited for may have deleted the child, or given it another parent.
+  if (yield* scan.stillHas(key)) yield* change(key)
+  else if (!isDry(x) && x.tx.overlay.writtenBy(key) < 0) vanished.add(keyText(key, 0, key.length))
 }
 
 function keyOrNull(parent: TableAccess, column: number, values: readonly Value[]): Value {
@@ -584,6 +592,8 @@ function* applyAction(
 ): Writing {
   const { constraint } = ref
   const foreign = constraint.foreign!
+  // What the snapshot does not show is not to be changed behind its back.
+  if (x.tx.isolation !== 'read committed' && (yield* newest(x, key)) > x.tx.snapshot) throw concurrent('update')
   const before = yield* readFoundRow(x.tx, x, table, key)
   const { triggers } = writer.options
   const keeper = statementTriggers(x, ref, writerOf)

@@ -146,16 +146,14 @@ export class TableTriggers implements RowKeeper {
   *after(x: Execution, event: TriggerEvent, old: Row, values: Row, columns?: readonly number[]): Writing {
     if (isDry(x)) return
     for (const one of this.#of('after', event, true, columns)) {
-      if (!(yield* this.#applies(x, one, old, values))) continue
+      if (one.when !== undefined && !(yield* this.#applies(x, one, old, values))) continue
       const what = this.#call(one, event, old, values, this.#changes(x, event))
       queueCheck(x, {
         constraint: one.trigger.deferral?.deferrable ? deferralOf(one.trigger) : undefined,
         table: what.table.oid,
         values: [what.old, what.new],
         prefetches: false,
-        *run(y, [before, after]) {
-          yield* call(y, { ...what, old: before, new: after })
-        },
+        run: (y, rows) => callAfter(y, what, rows),
         shape: () => ({
           name: `trigger ${what.table.oid} ${event} ${one.trigger.name}`,
           types: [what.rowType, what.rowType],
@@ -271,6 +269,11 @@ function transitionsOf(
 
 function deferralOf(trigger: TriggerDescriptor): Deferrable {
   return { oid: trigger.oid, deferrable: true, deferred: trigger.deferral!.deferred }
+}
+
+/** @param rows OLD and NEW, which may have been packed and unpacked since `what` was made */
+function* callAfter(x: Execution, what: TriggerCall, rows: readonly Value[]): Writing {
+  yield* call(x, rows[0] === what.old && rows[1] === what.new ? what : { ...what, old: rows[0], new: rows[1] })
 }
 
 /** Runs a trigger's function, handing on what it waits for. */

@@ -3,7 +3,7 @@
  * are computed just before each row is written. So a statement that fails or waits has drawn no value for a later row.
  */
 import type { Value } from '../../types/type.ts'
-import { type Execution, evaluate } from '../execution.ts'
+import { type Eval, type Execution, evaluate } from '../execution.ts'
 import type { Batch } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
 import type { Expression } from '../vector/term.ts'
@@ -14,13 +14,15 @@ import type { Writing } from './row-writer.ts'
 export class LateColumns {
   /** One for each expression. Only the row that is being written has a value. */
   readonly vectors: readonly Vector[]
-  readonly #expressions: readonly Expression[]
-  readonly #input: Batch
+  readonly #columns: readonly Value[][]
+  readonly #evals: readonly Eval[]
+  readonly #loader: RowLoader
 
   constructor(input: Batch, expressions: readonly Expression[]) {
-    this.#input = input
-    this.#expressions = expressions
-    this.vectors = expressions.map(() => valueVector(newValues(input.count)))
+    this.#columns = expressions.map(() => newValues(input.count))
+    this.#evals = expressions.map((one) => one.eval)
+    this.#loader = new RowLoader(input, new Set(expressions.flatMap(({ uses }) => [...uses])))
+    this.vectors = this.#columns.map((values) => valueVector(values))
   }
 
   /**
@@ -28,17 +30,21 @@ export class LateColumns {
    * @param writeAlone gives a row of the vectors to the row writer
    */
   before(x: Execution, { write, needs }: BatchWrite, writeAlone: (row: number) => Writing<boolean>): BatchWrite {
-    const evals = this.#expressions.map((one) => one.eval)
-    const loader = new RowLoader(this.#input, new Set(this.#expressions.flatMap(({ uses }) => [...uses])))
-    const columns: Value[][] = this.vectors.map((vector) => vector.boxed())
-    function* computeAndWrite(row: number): Writing<boolean> {
-      const values = yield* evaluate(loader.load(x, row), evals)
-      for (let k = 0; k < columns.length; k++) columns[k][row] = values[k]
-      // The batch has not tested these columns for NULL.
-      const isWritten = yield* (values.includes(null) ? undefined : write(row)) ?? writeAlone(row)
-      for (let k = 0; k < columns.length; k++) columns[k][row] = null
-      return isWritten
-    }
-    return { write: computeAndWrite, needs }
+    return { write: (row) => this.#computeAndWrite(x, row, write, writeAlone), needs }
+  }
+
+  *#computeAndWrite(
+    x: Execution,
+    row: number,
+    write: BatchWrite['write'],
+    writeAlone: (row: number) => Writing<boolean>,
+  ): Writing<boolean> {
+    const columns = this.#columns
+    const values = yield* evaluate(this.#loader.load(x, row), this.#evals)
+    for (let k = 0; k < columns.length; k++) columns[k][row] = values[k]
+    // The batch has not tested these columns for NULL.
+    const isWritten = yield* (values.includes(null) ? undefined : write(row)) ?? writeAlone(row)
+    for (let k = 0; k < columns.length; k++) columns[k][row] = null
+    return isWritten
   }
 }

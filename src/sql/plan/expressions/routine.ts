@@ -565,9 +565,7 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
         ? record(s, inner)
         : inner.r[s.outputs[0]]
   const whole = (x: Execution, args: readonly Value[], begun?: Begun): Value =>
-    complete(x, site, function* () {
-      return (yield* run(x, f, body, args, resultOf, 1, begun))[0] ?? null
-    })
+    complete(x, site, () => firstValue(run(x, f, body, args, resultOf, 1, begun)))
   return (...all: any[]) => {
     const x = all[all.length - 1] as Execution
     const args = all.slice(0, -2)
@@ -591,6 +589,10 @@ function scalarCode(scope: PlanScope, f: FunctionDescriptor, columns: readonly O
     }
     return whole(x, args, { inner, step })
   }
+}
+
+function* firstValue(rows: Generator<Step, Value[], void>): Generator<Step, Value, void> {
+  return (yield* rows)[0] ?? null
 }
 
 function record(s: Statement, x: Execution): SqlRecord {

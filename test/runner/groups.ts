@@ -14,6 +14,7 @@ const extended = [
   'test/sql/effort/effort.test.ts',
   'test/sql/functions/functions.test.ts',
   'test/sql/differential/differential.test.ts',
+  'test/sql/differential/batch-writes.test.ts',
   'test/sql/differential/extremes.test.ts',
   'test/sql/forms/forms.test.ts',
   'test/sim/swarm.test.ts',

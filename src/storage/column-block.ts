@@ -9,6 +9,9 @@ export interface ColumnBlock {
   readonly layout: number
   /** No row's key and tuple together have more bytes. */
   readonly longestEntry: number
+  /** The size of the block's keys and values as rows, and the number of its rows. */
+  readonly rowBytes: number
+  readonly tupleCount: number
   /** Returns the column at a position of the layout. */
   column(position: number): NumberColumn | StringColumn
   /** Returns one value with fewer cache misses than its column takes, or null for NULL. The result is valid until the next call on any block. */

@@ -3,13 +3,21 @@
  *
  * Not here: scans of statements, which stay in the cursor's batches.
  */
-import { END, ROW, type Timestamp, WAIT } from '../base/index.ts'
+import { END, ROW, type Step, type Timestamp, WAIT } from '../base/index.ts'
+import type { ColumnsRead } from './column-block.ts'
 import type { EngineCursor, EntryBatch } from './engine.ts'
 
-/** Yields the cursor's batches, of at most `limit` entries, and closes it. A batch is valid until the next one is requested. */
-export async function* batchesOf(cursor: EngineCursor, limit?: number): AsyncGenerator<EntryBatch, void, void> {
+/**
+ * Yields the cursor's batches, of at most `limit` entries, and closes it. A batch is valid until the next one is requested.
+ * @param columns see `EngineCursor.next`
+ */
+export async function* batchesOf(
+  cursor: EngineCursor,
+  limit?: number,
+  columns?: ColumnsRead,
+): AsyncGenerator<EntryBatch, void, void> {
   try {
-    for (let step = cursor.next(limit); step !== END; step = cursor.next(limit)) {
+    for (let step: Step; (step = cursor.next(limit, columns !== undefined, columns)) !== END;) {
       if (step === WAIT) await cursor.ready()
       else yield cursor.batch
     }

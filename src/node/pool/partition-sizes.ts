@@ -12,6 +12,8 @@ interface Survey {
 }
 
 const resurveyMicros = 30_000_000
+/** For each row layout. Blocks of later ones are loaded whole. */
+const noColumns: readonly number[][] = new Array(64).fill([])
 
 export class PartitionSizes {
   readonly #host: Host
@@ -86,10 +88,12 @@ export class PartitionSizes {
     const cursor = engine.cursor(spanOf(partition), maxTimestamp, { fillCache: false })
     const cumulative: { key: Uint8Array; bytes: number }[] = []
     let seen = 0
-    for await (const b of batchesOf(cursor, knobs.pacedScanEntries)) {
+    for await (const b of batchesOf(cursor, knobs.pacedScanEntries, noColumns)) {
       for (let i = 0; i < b.count; i++) {
-        const { bytes } = b.slabs[b.slab[i]]
-        seen += b.valueEnd[i] - b.valueStart[i] + b.keyEnd[i] - b.keyStart[i]
+        const { bytes, columns } = b.slabs[b.slab[i]]
+        // The block's mean saves rebuilding each row.
+        if (columns !== undefined) seen += Math.round(columns.rowBytes / columns.tupleCount)
+        else seen += b.valueEnd[i] - b.valueStart[i] + b.keyEnd[i] - b.keyStart[i]
         const last = cumulative[cumulative.length - 1]
         const at = b.keyStart[i]
         if (last === undefined || storageOfKey(last.key) !== storageOfKey(bytes, at))

@@ -33,7 +33,7 @@ import { CommitInterrupt } from './commit/commit-interrupt.ts'
 import { isChunked } from './commit/commit-paths.ts'
 import { commitAcross } from './commit/coordinator.ts'
 import { UnlockedInserts } from './commit/unlocked-inserts.ts'
-import { GatewayLocks } from './locks/gateway-locks.ts'
+import { asAtSnapshot, GatewayLocks } from './locks/gateway-locks.ts'
 import { confirmLocks } from './locks/validate-locks.ts'
 import { PendingRequests } from './pending-requests.ts'
 import { passBarrier } from './reads/barrier-gateway.ts'
@@ -276,7 +276,9 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     const optimistic = this.access()
     const own = this.readOwn(key, Number.POSITIVE_INFINITY)
     if (own !== undefined) return own
-    return this.isMade(key) ? END : this.give(optimistic ? optimistic.read(key) : this.locks.latest(key, since, true))
+    if (this.isMade(key)) return END
+    const version = optimistic ? optimistic.read(key) : this.locks.latest(key, since, true)
+    return version === asAtSnapshot ? this.current.get(key) : this.give(version)
   }
 
   newest(key: Uint8Array, since?: Timestamp): Timestamp {

@@ -138,3 +138,19 @@ test('REPEATABLE READ fails at a changed row, and concurrent inserts of the same
     assert.equal(await one(db, 'with d as (delete from t where id < 0 returning n) select sum(n)::int from d'), 1205)
   }
 })
+
+test('an upsert reads its unchanged rows from the gateway’s replica', async (t) => {
+  const [cluster, db, other] = await start(t)
+  const shipped = t.mock.method(RowLocks.prototype, 'grantWith').mock
+  await using holder = await other.begin()
+  await holder.query('update t set n = 10 where id = 3000')
+  await db.query('select count(*) from t')
+  await cluster.advance('100ms')
+  const upsert = db.query(`insert into t select g, 1, -g from generate_series(1, ${rows + 100}) g
+    on conflict (id) do update set n = t.n + 2`)
+  await cluster.advance('200ms')
+  await holder.commit()
+  await upsert
+  assert.equal(await one(db, 'select sum(n)::int from t'), 2 * rows + 110)
+  assert.ok(shipped.callCount() < 1100, `${shipped.callCount()} versions`)
+})

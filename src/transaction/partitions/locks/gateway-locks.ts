@@ -20,6 +20,9 @@ import { LockLeases } from './lock-leases.ts'
 /** Deadline: a transfer that raced with a release has ended by then. */
 const repeatReleaseMicros = 3_000_000
 
+/** Stands for a newest version that the snapshot sees. */
+export const asAtSnapshot: Version = { timestamp: 0, value: undefined }
+
 const noBatch = [undefined, -1] as const
 const absent: Version = { timestamp: 0, value: undefined }
 
@@ -46,6 +49,8 @@ export class GatewayLocks {
   /** The number of requests that it has made for one lock. */
   singleRequests = 0
   #requestMicros = 0
+  /** At least the number of its reads whose results have not been taken. */
+  #pendingReads = 0
   #lastText: string | undefined
   readonly #transaction: ClusterTransaction
   readonly #versions = new ByteCache<LockAnswer>()
@@ -204,7 +209,7 @@ export class GatewayLocks {
 
   /** As `latest`. Returns null unless a batch tells enough, or may yet. */
   #latestAnnounced(key: Uint8Array, since: Timestamp, readsValue: boolean): Version | null | undefined {
-    const { run, rowLocks, snapshot } = this.#transaction
+    const { run, rowLocks, snapshot, isolation } = this.#transaction
     const [batch, id] = this.#announced(key, forKeyShare) ?? noBatch
     if (batch === undefined) return null
     if (!batch.hasResponse(id)) {
@@ -219,14 +224,17 @@ export class GatewayLocks {
     if (grant === undefined && run.mode !== 'dry') return undefined
     run.assumed ||= grant === undefined
     if (grant === undefined) return absent
-    if (grant === null || grant.at < since || (grant.newest > 0 && (readsValue || grant.newest > snapshot))) return null
-    return { timestamp: grant.newest, value: undefined }
+    if (grant === null || grant.at < since || grant.newest > snapshot) return null
+    if (grant.newest === 0 || !readsValue) return { timestamp: grant.newest, value: undefined }
+    // A serializable transaction would have to validate that read.
+    return isolation === 'serializable' ? null : asAtSnapshot
   }
 
   /** A read that was requested before the key was locked may be out of date. */
   #forgetRead(key: Uint8Array): void {
-    const { byName } = this.#transaction.pending
-    if (byName.size > 0) byName.delete(`latest ${this.#transaction.text(key)}`)
+    const transaction = this.#transaction
+    if (this.#pendingReads > 0 && transaction.pending.byName.delete(`latest ${transaction.text(key)}`))
+      this.#pendingReads--
   }
 
   #request(key: Uint8Array, mode: number, policy: LockPolicy, ifExists?: boolean): LockRequest {
@@ -296,8 +304,12 @@ export class GatewayLocks {
     const local =
       pending.byName.size > 0 && pending.byName.has(name) ? undefined : store.leaseholder.reads.readNow(request)
     if (local !== undefined) return local
-    if (run.mode !== 'dry')
-      return pending.get(name, () => store.routing.ask(readOperation, key, request, this.#transaction))?.value
+    if (run.mode !== 'dry') {
+      if (!pending.byName.has(name)) this.#pendingReads++
+      const version = pending.get(name, () => store.routing.ask(readOperation, key, request, transaction))?.value
+      if (version !== undefined) this.#pendingReads--
+      return version
+    }
     if (this.#refused.has(text) || this.#windows === 0) throw abandoned
     this.#released?.delete(text)
     // The weakest lock brings the version along.

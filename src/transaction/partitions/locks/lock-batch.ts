@@ -143,22 +143,27 @@ export class LockBatch {
     return this.#isClosed || this.#transaction.ended || this.#transaction.locks.epoch !== epoch
   }
 
-  /** An upgrade from FOR KEY SHARE needs the lock's history, and a row in a claimed tail its timestamp. */
-  #modeOf({ key, mode, use }: KeyNeed): number {
+  /**
+   * An upgrade from FOR KEY SHARE needs the lock's history, and a row in a claimed tail its timestamp.
+   * @param readsHere an upsert reads unchanged rows from this node's replica
+   */
+  #modeOf({ key, mode, use }: KeyNeed, readsHere: boolean): number {
     const transaction = this.#transaction
     if (use === 'read' || (mode > forKeyShare && transaction.rowLocks.modeOf(key) === forKeyShare)) return mode
-    if (use === 'claim' || use === 'upsert') return mode | expectsUnused
+    if (use === 'claim' || (use === 'upsert' && !readsHere)) return mode | expectsUnused
     return transaction.tailOf(key) === undefined ? mode | expectsUnchanged : mode
   }
 
   async #request(ids: readonly number[], maxBytes: number, epoch: number): Promise<void> {
     const transaction = this.#transaction
-    const { store, locks, run, ownerId: owner } = transaction
+    const { store, locks, run, current, ownerId: owner } = transaction
     const needs = ids.map((id) => this.#needs[id])
     const keys = needs.map(({ key }) => key)
     const modes = new Uint8Array(ids.length)
-    for (let i = 0; i < ids.length; i++) modes[i] = this.#modeOf(needs[i])
-    const since = needs.some(({ use }) => use === 'change') ? transaction.snapshot : store.clock.last
+    const mayRead = needs.some(({ use }) => use === 'upsert') && transaction.isolation !== 'serializable'
+    const readsHere = mayRead && current.isLocal(keys[0]) && current.at > 0
+    for (let i = 0; i < ids.length; i++) modes[i] = this.#modeOf(needs[i], readsHere)
+    const since = readsHere || needs.some(({ use }) => use === 'change') ? current.at : store.clock.last
     locks.noteLeaderOf(keys[0])
     locks.cancelReleases(keys)
     const request = { owner, since, maxBytes, modes, keys }
@@ -174,7 +179,7 @@ export class LockBatch {
     if (transaction.ended) return store.routing.release(new Set([node]), { owner, keys: undefined })
     if (this.#isOutdated(epoch)) return locks.abandon(keys.filter((_, i) => outcomes[i] !== 0))
     this.isActive = true
-    transaction.batch.mispredicted ||= answers.length > 0
+    transaction.batch.mispredicted ||= readsHere || answers.length > 0
     const [unused, unchanged] = [0, since].map((newest): Grant => ({ lease, at, newest }))
     for (let i = 0, answer = 0; i < ids.length; i++) {
       if (outcomes[i] === asExpected) {

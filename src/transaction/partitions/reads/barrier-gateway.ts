@@ -9,7 +9,7 @@ import { Misrouted } from '../misrouted.ts'
 import type { Prepared } from '../partition-state.ts'
 import { chooseTimestamp } from '../requests.ts'
 import { barrierOperation } from '../routing.ts'
-import { type BarrierRequest, type BarrierResponse, serveBarrier } from './read-barrier.ts'
+import { type BarrierRequest, type BarrierResponse, FinalSpans, serveBarrier } from './read-barrier.ts'
 
 export interface Barrier {
   /** The snapshot for which it holds, and the node whose clock gave it. */
@@ -60,6 +60,24 @@ export async function passBarrier(transaction: ClusterTransaction, spans: readon
   const replicas = (await Promise.all(passed.map((part) => caughtUp(transaction, part)))).filter((r) => r !== undefined)
   const certain = passed.length === parts.length || (current.chosenBy !== 0 && current.uncertainTo <= at)
   return { at, chosenBy, spans, certain, local: replicas.length === parts.length, replicas }
+}
+
+/**
+ * Makes a part of one Raft partition final here at its leaseholder's current time, for a scan of the newest versions.
+ * Returns undefined if that would take long.
+ */
+export async function passLatestBarrier(
+  transaction: ClusterTransaction,
+  span: Span,
+): Promise<{ readonly at: Timestamp; readonly final: FinalSpans } | undefined> {
+  probe('readBarrier')
+  const part: Part = { spans: [span], leader: transaction.store.routing.leaderOf(span.start) }
+  part.response = await ask(transaction, part, { at: chooseTimestamp, uncertainTo: 0, chosenBy: 0 })
+  const replica = part.response && (await caughtUp(transaction, part))
+  if (replica === undefined) return undefined
+  const final = new FinalSpans()
+  final.add(...replica)
+  return { at: part.response!.at, final }
 }
 
 async function ask(

@@ -4,12 +4,14 @@
  *   span  ├── partition (ours) ──┤├── partition (node 3) ──┤├── …
  *            engine cursor           page, page, …
  *
- * A scan that is likely to reach later partitions fetches their first pages in the same round trip.
+ * A scan that is likely to reach later partitions fetches their first pages in the same round trip. A long scan of the newest
+ * versions, as for an index build, passes a read barrier after a partition's first page, and goes on in this node's replica.
  *
  * Not here: the transaction's own writes (../../cursor.ts).
  */
 import { END, knobs, maxTimestamp, ROW, type Step, type Timestamp, WAIT } from '../../../base/index.ts'
 import { ByteReader } from '../../../encoding/index.ts'
+import { covers, type PartitionReplica } from '../../../replication/index.ts'
 import type { ColumnsRead, EngineCursor, EntryBatch, Slab, Span } from '../../../storage/index.ts'
 import { slabOf } from '../../../storage/index.ts'
 import { deferred } from '../../batched-access.ts'
@@ -20,6 +22,7 @@ import type { ScanProgram } from '../../transaction.ts'
 import { ByteCache } from '../byte-cache.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
 import type { ScanAnswer, ScanItem } from '../requests.ts'
+import { passLatestBarrier } from './barrier-gateway.ts'
 import { intersect, rest } from './scan-part.ts'
 
 /** A fetched part of a scan. */
@@ -53,6 +56,11 @@ export class ClusterCursor implements EngineCursor {
   /** Entries of the page below this key are skipped. */
   #skipTo: Uint8Array | undefined
   #latestPages: ByteCache<Page> | undefined
+  /** The Raft partition of the last page, and the last one whose barrier was tried. */
+  #paged: PartitionReplica | undefined
+  #tried: PartitionReplica | undefined
+  #passing: Promise<void> | undefined
+  #barrier: Awaited<ReturnType<typeof passLatestBarrier>>
   /** Counts parts and seeks. A scan that goes on asks for more at a time. */
   #parts = 0
 
@@ -104,12 +112,32 @@ export class ClusterCursor implements EngineCursor {
     }
     let part = leaseholder.reads.localPart(span, reverse, latest ? 0 : snapshot.at)
     if (snapshot.stale && !latest) part ??= leaseholder.followers.localPart(span, reverse, snapshot.at)
-    if (part === undefined) return latest ? undefined : this.#openFollower(span)
+    if (part === undefined) return latest ? this.#openFinal(span) : this.#openFollower(span)
     if (!latest) snapshot.chooseAsLeader()
     const at = latest ? store.clock.next() : snapshot.at
     const blocking = leaseholder.pending.blockingSpan(part.span, at, 0, latest ? at : snapshot.localLimit())
     if (blocking !== undefined) return transaction.waitFor(blocking)
     return this.#openEngine(part.span, part.rest, at, latest ? at : snapshot.localLimit())
+  }
+
+  #openFinal(span: Span): Step | undefined {
+    if (this.#passing !== undefined) return this.#transaction.waitUntil(this.#passing)
+    if (this.#barrier === undefined) return undefined
+    const { at, final } = this.#barrier
+    const { store } = this.#transaction
+    const edge = store.edge(span, this.#reverse)
+    const part = final.part(store.host.replicaFor(edge), edge, span)
+    if (part === undefined || at < store.engine.collectedBefore) return undefined
+    return this.#openEngine(part, rest(span, this.#reverse, part, undefined), at, at)
+  }
+
+  #passBarrier(span: Span, replica: PartitionReplica): Step {
+    this.#tried = replica
+    this.#passing = passLatestBarrier(this.#transaction, intersect(span, replica.partition)).then((barrier) => {
+      this.#barrier = barrier
+      this.#passing = undefined
+    })
+    return this.#transaction.waitUntil(this.#passing)
   }
 
   #openFollower(span: Span): Step | undefined {
@@ -141,7 +169,7 @@ export class ClusterCursor implements EngineCursor {
   }
 
   #openPage(span: Span, limit: number): Step {
-    const { batch, run, locks, current: snapshot } = this.#transaction
+    const { store, batch, run, locks, current: snapshot } = this.#transaction
     const dry = run.mode === 'dry'
     this.#program ??= this.#makeProgram?.()
     this.#makeProgram = undefined
@@ -151,7 +179,17 @@ export class ClusterCursor implements EngineCursor {
     const cache = this.#latest ? (dry && guarded) || (this.#latestPages ??= new ByteCache()) : snapshot.pages
     const name = pageName({ span, reverse: this.#reverse, program: this.#program })
     const page = cache.get(name) ?? guarded?.get(name)
+    const isLong = this.#latest && !dry && limit >= batchCapacity && knobs.heavyReads
+    const edge = isLong ? store.edge(span, this.#reverse) : undefined
+    const replica = edge && store.host.replicaFor(edge)
     if (page === undefined) {
+      if (
+        replica !== undefined &&
+        replica === this.#paged &&
+        replica !== this.#tried &&
+        covers(replica.partition, edge!)
+      )
+        return this.#passBarrier(span, replica)
       this.#want(span, limit, cache)
       return batch.flush()
     }
@@ -161,6 +199,7 @@ export class ClusterCursor implements EngineCursor {
     page.reused ||= dry
     if (!page.reused && entries.length > knobs.keptPageBytes) cache.delete(name)
     this.#startPart(at, resume)
+    this.#paged = replica
     this.#page = { entries: new ByteReader(entries), slab: slabOf(entries), start: span.start }
     return ROW
   }

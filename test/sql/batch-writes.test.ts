@@ -276,6 +276,16 @@ test('COPY leaves the bytes, errors and trigger calls of the row writer', async 
   assert.deepEqual([errors[0][1], batched[8]], ['COPY t, line 50', [['1050'], ['1050']]])
 })
 
+test('a default of COPY that reads its table only at times sees all earlier rows', async () => {
+  await using s = await server(small)
+  await s.admin.query(`create table t (id int primary key, seen int8); create sequence n;
+    create function counted() returns int8 language plpgsql as $$ begin
+      if nextval('n') < 40 then return null; end if; return (select count(*) from t); end $$;
+    alter table t alter seen set default counted()`)
+  await copyIn(s.admin, 'copy t (id) from stdin', Array.from({ length: 50 }, (_, i) => `${i}\n`).join(''))
+  assert.equal(await s.admin.one('select count(*)::int from t where seen = id'), 11)
+})
+
 test('batches queue the checks and actions of foreign keys', async () => {
   await using s = await server(small)
   const outcomes = await compare(s, [

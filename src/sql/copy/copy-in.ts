@@ -220,9 +220,7 @@ export class CopyIn implements Portal {
       })
     }
     this.#begun = writer.options.triggers
-    this.#rows = new CopyWriter(this.#x, writer, this.#progress, (error, place, line) =>
-      this.#locate(error, place, line),
-    )
+    this.#rows = new CopyWriter(this.#x, writer, this.#progress, this.#locate.bind(this), builder.callsVolatileRoutine)
     this.#running = this.#rows.begin()
     this.#state = 'reading'
     return END

@@ -68,7 +68,8 @@ export class CopyWriter {
   #queuedBytes = 0
   #chargedBytes = 0
 
-  constructor(x: Execution, writer: RowWriter, progress: Progress, locate: Locate) {
+  /** @param callsRoutines a default or a constraint calls a volatile function, which may read the rows before its own */
+  constructor(x: Execution, writer: RowWriter, progress: Progress, locate: Locate, callsRoutines: boolean) {
     const { access, triggers } = writer.options
     const isPartitioned = access.descriptor.partitioning !== undefined
     this.#x = x
@@ -78,7 +79,7 @@ export class CopyWriter {
     this.#locate = locate
     this.#memory = Account.unlimited(x.session)
     this.appends = writer.appendable && triggers === undefined && !isPartitioned
-    if (!isPartitioned && !hasBeforeTriggers(writer) && !x.tx.isRemote() && !thread.isWorker)
+    if (!isPartitioned && !callsRoutines && !hasBeforeTriggers(writer) && !x.tx.isRemote() && !thread.isWorker)
       this.#prepare = batchInsertion(x, writer, { mayAppend: this.appends, isComplete: true })
     writer.onRepeatedRow = (y, { values, line }) => locate(writer.duplicate(y, values, access.primary), '', line)
   }
@@ -111,7 +112,7 @@ export class CopyWriter {
     if (!hasBeforeTriggers(row.writer)) this.#progress.done++
     if (!isBatched && this.#append(row)) return x.tx.overlay.backlog && this.catchUp()
     // A default that reads tables must see the rows before its own.
-    const mayWait = (isBatched || this.fillsWindows) && x.tableCalls === 0
+    const mayWait = isBatched || (this.fillsWindows && x.tableCalls === 0)
     if (!mayWait && this.isEmpty) return this.#write(row)
     for (let i = 0; i < values.length; i++) this.#queuedBytes += bytesOf(values[i])
     const isFull = this.#queue.push(row) >= Math.min(batchCapacity, knobs.prefetchWindowRows)

@@ -71,7 +71,7 @@ export class SortedCascade {
   /** Returns false if it has skipped a row that changed before it was locked, or after a snapshot that must show it. */
   *delete(rows: ExternalSorter, writer: RowWriter, cascade: Cascade): Writing<boolean> {
     const x = this.#x
-    const { access } = writer.options
+    const access = currentAccess(x, writer)
     const referenced = referencedColumns(x.session.catalog, access.descriptor)
     const columns = [...new Set([...cascade.constraint.columns, ...referenced, ...indexedColumns(writer.options)])]
     const positions = access.positionsOf.map((at) => columns.map((n) => at[n - 1]).filter((one) => one >= 0))
@@ -114,7 +114,8 @@ export class SortedCascade {
   ): (entries: EntryBatch, matches: Matches) => Writing<number> {
     const x = this.#x
     const { tx } = x
-    const { access: table, registers } = writer.options
+    const table = currentAccess(x, writer)
+    const { registers } = writer.options
     const { storage } = table.descriptor
     const prepare = batchDeletion(
       x,
@@ -182,6 +183,11 @@ export class SortedCascade {
     }
     this.#memory.shrink(this.#bytes)
   }
+}
+
+/** A trigger of the statement may have given the table a row layout that the writer does not know. */
+function currentAccess({ session: { tables, catalog } }: Execution, writer: RowWriter): TableAccess {
+  return tables.access(catalog, catalog.relationOf(writer.options.access.descriptor.oid))
 }
 
 function hasKey(

@@ -14,6 +14,7 @@
  * newer one is marked superseded. Slots are never removed, so nodes only split.
  *
  * Point reads skip the tree: a chained hash index has the newest version of each key. Invariant: a chain's addresses descend.
+ * A bucket has the first header of its chain, and a Bloom filter of one word that spares most absent keys the chain.
  *
  * Not here: inserts (memtable.ts), reading in order (memtable-feed.ts).
  */
@@ -34,7 +35,10 @@ export const lengthMask = 0x7fff_ffff
 /** The word of a version header that has the next header of its hash chain. */
 export const chainAt = 5
 /** The hash index takes at most this share of an arena. */
-export const indexShare = 1 / 32
+export const indexShare = 1 / 16
+
+/** Returns a key's two bits in its bucket's Bloom filter. */
+export const filterBits = (hash: number): number => (1 << (hash >>> 27)) | (1 << (hash >>> 22))
 
 export abstract class MemtableTree implements Slab {
   readonly buffer: SharedArrayBuffer
@@ -42,9 +46,9 @@ export abstract class MemtableTree implements Slab {
   readonly view: DataView
   readonly words: Uint32Array
   readonly doubles: Float64Array
-  /** The first word of the hash index, and its number of buckets - 1. */
+  /** The first word of the hash index. */
   protected readonly indexAt: number
-  protected readonly bucketMask: number
+  readonly #bucketMask: number
   /** Bytes of the arena in use. */
   used = 64
   entries = 0
@@ -72,9 +76,13 @@ export abstract class MemtableTree implements Slab {
     this.view = new DataView(arena)
     this.words = new Uint32Array(arena)
     this.doubles = new Float64Array(arena)
-    const buckets = 2 ** (31 - Math.clz32(indexShare * this.words.length))
-    this.indexAt = this.words.length - buckets
-    this.bucketMask = buckets - 1
+    const indexWords = 2 ** (31 - Math.clz32(indexShare * this.words.length))
+    this.indexAt = this.words.length - indexWords
+    this.#bucketMask = indexWords - 2
+  }
+
+  protected bucketOf(hash: number): number {
+    return this.indexAt + ((hash << 1) & this.#bucketMask)
   }
 
   /** Returns the live keys of a storage id, or undefined if they were not counted. */
@@ -136,7 +144,9 @@ export abstract class MemtableTree implements Slab {
   find(key: SearchKey, at: Timestamp): number {
     const { words, view } = this
     const { length } = key
-    for (let header = words[this.indexAt + (key.hash & this.bucketMask)]; header !== 0;) {
+    const bucket = this.bucketOf(key.hash)
+    if ((~words[bucket + 1] & filterBits(key.hash)) !== 0) return 0
+    for (let header = words[bucket]; header !== 0;) {
       const at32 = header >>> 2
       if (words[at32 + 3] === length && compareAt(view, words[at32 + 2], length, key.view, 0, length) === 0)
         return this.doubles[header >>> 3] <= at ? header : this.#findOlder(key, at)

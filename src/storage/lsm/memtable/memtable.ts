@@ -12,6 +12,7 @@ import {
   chainAt,
   childrenAt,
   fanout,
+  filterBits,
   indexShare,
   lengthMask,
   MemtableTree,
@@ -121,8 +122,8 @@ export class Memtable extends MemtableTree {
       }
       const hash = hashKey(this.view, shift + reader.keyStart, keyLength) | 0
       lastWrites?.noteKey(hash, timestamp)
-      const bucket = this.indexAt + (hash & this.bucketMask)
-      // Read before the tree's search, so that their cache misses overlap.
+      const bucket = this.bucketOf(hash)
+      this.words[bucket + 1] |= filterBits(hash)
       this.words[word + chainAt] = this.words[bucket]
       this.#insert(header, bucket)
       header += headerBytes

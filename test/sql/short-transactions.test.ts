@@ -1,4 +1,4 @@
-/** The work of short transactions, as counts: searches, lock entries, log records, plans, promises and messages. */
+/** The work of short transactions, as counts: searches, lock entries, log records, plans, promises, allocations, copies, writes and messages. */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,9 +11,11 @@ import { PlanBuilder } from '../../src/sql/plan/scope.ts'
 import { Group } from '../../src/storage/commit-log/group.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
 import { simCluster } from '../../src/testing/index.ts'
+import { SimSocket } from '../../src/testing/sim-network.ts'
 import { RowLockTable } from '../../src/transaction/row-lock-table.ts'
 import { countTrips } from './gateway/count-trips.ts'
 import { gateway } from './gateway/placement.ts'
+import { allocatedBytes, copiesOf } from './memory-work.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'lattice-short-'))
 let db: Client
@@ -82,7 +84,7 @@ test('a new order on one node', async () => {
   assert.deepEqual(commit, { searches: 0, lockEntries: 0, logRecords: 1, plans: 0 })
 })
 
-test('a new order at a gateway', async () => {
+test('a new order at a gateway', async (t) => {
   await using cluster = await simCluster({ nodes: 3, seed: 1, localities: Array(3).fill('region=one') })
   const client = cluster.connect(gateway)
   await client.query('alter system set lattice.auto_rebalance = off')
@@ -92,6 +94,14 @@ test('a new order at a gateway', async () => {
   await cluster.advance('200ms')
   // One for each of the four statements that lock new keys, and two for the commit.
   assert.equal(await countTrips(cluster, run), 6)
+  await cluster.advance('200ms')
+  const { mock: writes } = t.mock.method(SimSocket.prototype, 'write')
+  await run()
+  assert.ok(writes.callCount() <= 14, `${writes.callCount()} socket writes`)
+  writes.restore()
+  // Of the three nodes together.
+  const [bytes, copies] = [await allocatedBytes(run), await copiesOf(run)]
+  assert.ok(bytes < 6 << 20 && copies > 0 && copies <= 240, `${bytes} bytes and ${copies} copies`)
 })
 
 test('an embedded insert in a transaction', async () => {
@@ -161,4 +171,34 @@ test('a condition inside a routine has no stack trace until it reaches the clien
   await db.query('select 1')
   assert.match(new DbError('unique_violation', 'outside').stack!, /short-transactions/)
   await sleeping
+})
+
+test('the allocations, copies and log writes of short work', async (t) => {
+  await db.script(`drop trigger if exists audit on stock;
+    create table note (id int primary key, body text);
+    create table noted (id int primary key);
+    create function noted() returns trigger language plpgsql as 'begin insert into noted values (new.id); return null; end';
+    create table watched (id int primary key);
+    create trigger noted after insert on watched for each row execute function noted()`)
+  let id = 0
+  const hundred = (text: string) => () =>
+    db.transaction(async (tx) => {
+      for (let i = 0; i < 100; i++) await tx.query(text, [id++])
+    })
+  const scratch = 'create temp table scratch as select * from stock where item <= 100; update scratch set quantity = 1'
+  // The limits of KiB, copies and writes. Those of KiB are twice what V8's interpreter takes.
+  const cases = [
+    ['a new order', () => db.transaction((tx) => newOrder(tx, 2)), 1500, 150, 1],
+    ['100 inserts', hundred("insert into note values ($1, 'body')"), 4000, 600, 1],
+    ['100 inserts with a trigger', hundred('insert into watched values ($1)'), 9000, 1200, 1],
+    ['a temporary table of 100 rows', () => db.script(`${scratch}; drop table scratch`), 2500, 750, 3],
+  ] as const
+  for (const [name, run, maxKiB, maxCopies, maxWrites] of cases) {
+    const [bytes, copies] = [await allocatedBytes(run), await copiesOf(run)]
+    assert.ok(bytes < maxKiB << 10 && copies > 0 && copies <= maxCopies, `${name}: ${bytes} bytes and ${copies} copies`)
+    const { mock: writes } = t.mock.method(Group.prototype, 'seal')
+    await run()
+    assert.ok(writes.callCount() <= maxWrites, `${name}: ${writes.callCount()} writes of the log`)
+    writes.restore()
+  }
 })

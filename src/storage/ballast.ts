@@ -20,12 +20,15 @@ const name = 'BALLAST'
 const zeros = Buffer.alloc(1 << 20)
 /** The part that is left for starts. */
 const restShare = 1 / 16
+/** It grows only if the disk has so many times its new size, since the log grows too, and the disk must not count as full for that. */
+const growthMargin = 3
 
 export class Ballast {
   readonly #io: Io
   readonly #directory: string
-  readonly #whole: number
-  readonly #rest: number
+  #whole: number
+  /** The size that `#whole` takes once the disk has space for it. */
+  #target: number
   #size = 0
   #full = false
   readonly #refill: PeriodicTask
@@ -33,8 +36,7 @@ export class Ballast {
   private constructor(io: Io, directory: string, bytes: number) {
     this.#io = io
     this.#directory = directory
-    this.#whole = bytes
-    this.#rest = Math.ceil(bytes * restShare)
+    this.#whole = this.#target = bytes
     const period = (): number => (this.#full ? knobs.ballastCheckMs : Number.POSITIVE_INFINITY)
     const look = () => this.#look().catch((error) => io.fatal('could not reserve disk space', error))
     this.#refill = new PeriodicTask(io, 'disk space reservation', period, look, { keepAlive: true })
@@ -45,6 +47,17 @@ export class Ballast {
     const ballast = new Ballast(io, directory, bytes)
     await ballast.#start()
     return ballast
+  }
+
+  get #rest(): number {
+    return Math.ceil(this.#whole * restShare)
+  }
+
+  /** Follows a growing log. */
+  growTo(bytes: number): void {
+    if (bytes <= this.#whole) return
+    this.#target = bytes
+    this.#refill.runNow()
   }
 
   /** There has been no room since it was given up. */
@@ -92,10 +105,11 @@ export class Ballast {
   /** Keeps room back again, as far as there is enough. */
   async #look(): Promise<void> {
     const free = (await this.#io.disk.freeBytes(this.#directory)) + this.#size
+    if (free >= growthMargin * this.#target) this.#whole = this.#target
     const enough = free >= this.#enough
     const wanted = enough ? this.#whole : this.#rest
     try {
-      if (this.#size < wanted && free >= wanted) await this.#resize(wanted)
+      if (this.#size < wanted ? free >= wanted : this.#size > this.#whole) await this.#resize(wanted)
     } catch (error) {
       if (!(error instanceof DbError) || error.code !== 'disk_full') throw error
       return this.#noteFull()

@@ -125,7 +125,7 @@ test('a node starts on a full disk: reads go on, deletions with a little room, r
   await client.query('create table much (n int, filler text)')
   // Room is kept back a moment after a directory was made.
   const ballast = join(data, 'BALLAST')
-  while ((statSync(ballast, { throwIfNoEntry: false })?.size ?? 0) < 32 << 20) await client.query('select 1')
+  while ((statSync(ballast, { throwIfNoEntry: false })?.size ?? 0) < 512 << 10) await client.query('select 1')
   const more = `insert into much select i, string_agg(md5(i || '/' || j), '')
     from generate_series(1, 200) i, generate_series(1, 320) j group by i`
   while ((await codeOf(client.query(more))) === 'done');

@@ -72,18 +72,18 @@ test('records of many streams come back, in memory, from disk and after a restar
   })
 })
 
-test('the first segment is small, the next ones are not, and what crosses over comes back', async () => {
+test('the first segments are small, and what crosses over comes back', async () => {
   const sim = simIo(12)
   const segmentBytes = 2 << 20
   const payload = 'p'.repeat(50_000)
   await sim.run(async () => {
     const log = await open(sim.io, { segmentBytes })
-    assert.equal(log.stats().bytes, segmentBytes / 2)
+    assert.equal(log.stats().bytes, 128 << 10)
     for (let i = 1; i <= 50; i++) {
       append(log, 1, i, payload + i)
       await log.sync()
     }
-    assert.equal(log.stats().segments, 2)
+    assert.equal(log.stats().segments, 5)
   })
   const io = await reopen(sim, 'crash')
   await run(sim, async () => {
@@ -504,6 +504,34 @@ test('segments that were kept for recycling are given up when the disk is full',
     log.release(1, 8)
     await later()
     assert.equal(log.full, false)
+    await log.close()
+  })
+})
+
+test('the segments and the ballast of a new log are small, and grow with it', async () => {
+  const sim = simIo(1)
+  const { io } = sim
+  await sim.run(async () => {
+    const sizeOf = async (path: string) => {
+      const file = await io.disk.open(`${directory}/${path}`)
+      return await file.size().finally(() => file.close())
+    }
+    let log = await openCommitLog({ io, directory, segmentBytes: 1 << 20 })
+    await sleep(io.tasks, 2000)
+    assert.deepEqual([log.stats().bytes, await sizeOf('BALLAST')], [128 << 10, 512 << 10])
+    const payloads = Array.from({ length: 60 }, (_, i) => String(i % 10).repeat(i === 1 ? 600_000 : 30_000))
+    for (const [i, payload] of payloads.entries()) {
+      for (let room = log.makeRoom(payload.length); room; room = log.makeRoom(payload.length)) await room
+      append(log, 1, i + 1, payload)
+      await log.sync()
+    }
+    await sleep(io.tasks, 2000)
+    assert.deepEqual([await sizeOf('log/0000000004.log'), await sizeOf('BALLAST')], [1 << 20, 2 << 20])
+    await log.close()
+    log = await openCommitLog({ io, directory, segmentBytes: 1 << 20 })
+    assert.deepEqual(await contents(log, 1), payloads)
+    await sleep(io.tasks, 2000)
+    assert.equal(await sizeOf('BALLAST'), 2 << 20)
     await log.close()
   })
 })

@@ -30,18 +30,19 @@ import {
   markBytes,
   restartKind,
   segmentHeaderBytes,
+  segmentNumberOf,
 } from './layout.ts'
 import { readEntries } from './read.ts'
 import { recoverLog } from './recovery.ts'
 import { SegmentCipher, sealedRecordsAt } from './sealed-groups.ts'
-import { Segments } from './segments.ts'
+import { ballastBytes, Segments } from './segments.ts'
 import { StreamState } from './stream-state.ts'
 
 export interface CommitLogOptions {
   readonly io: Io
   /** The data directory; segments live in its `log/`. */
   readonly directory: string
-  /** Default 16 MiB. */
+  /** The size that segments grow to. Default 16 MiB. */
   readonly segmentBytes?: number
   /** Above this, streams that pin the oldest segments are laggards. Default 512 MiB. */
   readonly budgetBytes?: number
@@ -52,8 +53,6 @@ export interface CommitLogOptions {
 export const maxPayloadBytes = 256 * 1024 * 1024
 /** The end of the last segment that a full disk lets us have: for votes, and for the next starts. */
 const votesShare = 1 / 8
-/** Kept back for a full disk: one for the next segment, one for tables and small files. */
-const ballastSegments = 2
 
 /**
  * Opens or creates the log of a data directory. Errors: incompatible_format, data_corrupted (with file and offset),
@@ -64,7 +63,8 @@ export async function openCommitLog(options: CommitLogOptions): Promise<CommitLo
   await openDataDirectory(io, options.directory)
   const directory = logDirectory(options.directory)
   const segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024
-  const ballast = await Ballast.open(io, options.directory, ballastSegments * segmentBytes)
+  const newest = (await io.disk.list(directory)).reduce((most, name) => Math.max(most, segmentNumberOf(name) ?? 0), 0)
+  const ballast = await Ballast.open(io, options.directory, ballastBytes(newest, segmentBytes))
   if (keys?.allowsPlaintext) await encryptSegments(io, directory, keys)
   const found = await recoverLog(io, directory, keys)
   const segments = new Segments(io, directory, found.identity ?? io.random.bytes(16), segmentBytes, ballast, keys)
@@ -356,7 +356,7 @@ class SegmentedCommitLog implements CommitLog {
     if (!segments.made(next)) return segments.changed()
     if (bytes <= this.#beforeVotes(next)) return undefined
     // Room for votes, and as much for the entry that commits it.
-    return segments.extend(bytes + Math.ceil(2 * votesShare * segments.segmentBytes))
+    return segments.extend(bytes + Math.ceil(2 * votesShare * Math.min(2 * bytes, segments.segmentBytes)))
   }
 
   /** Where the next record would begin. */
@@ -579,8 +579,7 @@ class SegmentedCommitLog implements CommitLog {
   async #copyForward(): Promise<void> {
     const oldest = this.#segments.used[0].number
     if (oldest === this.#segment) return
-    const capacity = this.#segments.segmentBytes
-    let budget = Math.min(knobs.maxCopyForwardBytes, capacity / 4)
+    let budget = Math.min(knobs.maxCopyForwardBytes, this.#segments.capacity(this.#segment) / 4)
     for (const [stream, state] of [...this.#streams]) {
       if (state.live === 0 || state.segmentOf(state.first) > oldest) continue
       // A guess before reading: a stream with many entries has more than the budget anyway.
@@ -603,7 +602,7 @@ class SegmentedCommitLog implements CommitLog {
       budget -= bytes
       // One group for all: the first copy cancels the originals, so no crash may come between them.
       const group = this.#room(bytes)
-      if (group.offset + group.length + bytes > capacity) return
+      if (group.offset + group.length + bytes > this.#segments.capacity(group.segment)) return
       for (const copy of copies) this.append(copy, undefined)
     }
   }

@@ -18,7 +18,18 @@ import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from './layout.t
 import { SegmentCipher } from './sealed-groups.ts'
 
 const zeros = Buffer.alloc(1 << 20)
-const firstSegmentBytes = 1 << 20
+const firstSegmentBytes = 128 << 10
+/** Reserved for a full disk: one for the next segment, one for tables and small files. */
+const ballastSegments = 2
+
+/** Each segment doubles the one before, up to `maxBytes`, so that a small database is small on disk. */
+const usualBytes = (number: number, maxBytes: number): number =>
+  Math.min(maxBytes, firstSegmentBytes * 2 ** (number - 1))
+
+/** Returns the size of the ballast while the newest segment has this number. */
+export function ballastBytes(newest: number, segmentBytes: number): number {
+  return ballastSegments * usualBytes(Math.max(1, newest) + 1, segmentBytes)
+}
 
 export interface Segment {
   readonly number: number
@@ -39,6 +50,7 @@ export class Segments {
   readonly #io: Io
   readonly #directory: string
   readonly identity: Uint8Array
+  /** The size of all but the first few segments. */
   readonly segmentBytes: number
   /** Segments with groups, oldest first; the last one is being filled. */
   readonly used: Segment[] = []
@@ -71,10 +83,9 @@ export class Segments {
     return sum
   }
 
-  /** Up to where groups begin and end in a segment. The first one is small, as a new node waits for it. */
+  /** Up to where groups begin and end in a segment. */
   capacity(number: number): number {
-    const usual = number === 1 ? Math.min(firstSegmentBytes, this.segmentBytes) : this.segmentBytes
-    return Math.max(usual, this.made(number)?.bytes ?? 0)
+    return Math.max(usualBytes(number, this.segmentBytes), this.made(number)?.bytes ?? 0)
   }
 
   /** The segment of a number, when it has its room on the disk. */
@@ -186,6 +197,7 @@ export class Segments {
     this.#next = undefined
     this.#prepared = undefined
     this.used.push(segment)
+    this.#ballast.growTo(ballastBytes(number, this.segmentBytes))
     this.#tellWatchers()
     return segment
   }

@@ -78,6 +78,7 @@ export const counted: Readonly<Record<string, readonly [Unit, Scenario]>> = {
   optimisticRuns: ['round trips', { request: 'show' }],
   lockingReads: ['round trips', { request: 'create', clients: 6 }],
   deferredClaims: ['round trips', { request: 'create', clients: 6 }],
+  spanLocks: ['messages', { request: 'updates in a loop' }],
   onePhaseChecks: ['bytes', { request: 'show', isSplit: true }],
   parallelCommits: ['messages', { request: 'reply', isSplit: true }],
   earlyInstall: ['messages', { request: 'reply', isSplit: true }],

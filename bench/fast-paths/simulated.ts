@@ -23,6 +23,8 @@ export interface Scenario {
 const statement = (text: string): Request => ({ weight: 1, run: async (query) => void (await query(text)) })
 const directed: Record<string, Request> = {
   'remarks by person': statement('select name, count(*) from remark join person p on p.id = author group by 1'),
+  'updates in a loop': statement(`do $$ declare r record; begin
+    for r in select id from remark limit 1000 loop update remark set body = body where id = r.id; end loop; end $$`),
   'filtered count': statement("select count(*) from remark where body < '1'"),
 }
 const requestsPerClient = 8

@@ -82,6 +82,7 @@ export const since = {
   sequenceSites: 7,
   columnBlocks: 7,
   lockBatches: 7,
+  spanLocks: 7,
 } as const
 
 /** Returns the newest disk formats that a node writes at a cluster version. */

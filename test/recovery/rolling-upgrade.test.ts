@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import pg from 'pg'
 import { formats, lastRelease, version } from '../../src/base/index.ts'
-import { open } from '../../src/client/index.ts'
+import { type Client, open } from '../../src/client/index.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
 import { Writers } from '../cluster/writers.ts'
 import { scaled } from '../scale.ts'
@@ -38,6 +38,17 @@ async function checkTransactions(url: string, rivalUrl: string): Promise<void> {
     assert.deepEqual((await tx.query(then)).rows, rows, first)
     await tx.commit()
   }
+}
+
+/** Each release has its own requests for many row locks. */
+async function checkLargeWrites(gateways: readonly Client[]): Promise<void> {
+  await gateways[0].script(`create table many (id int primary key, n int);
+    insert into many select g, 0 from generate_series(1, 2500) g`)
+  for (const db of gateways)
+    await db.script(`update many set n = n + 1;
+      do $$ begin for i in 1..100 loop update many set n = n + 1 where id = i; end loop; end $$`)
+  assert.deepEqual((await gateways[0].query('select sum(n)::int from many')).rows, [{ sum: 3 * 2600 }])
+  await gateways[0].query('drop table many')
 }
 
 /** Runs a pushed-down filter and aggregate, a distributed query and a contended update through every node. */
@@ -73,6 +84,7 @@ async function checkPrograms(urls: readonly string[], isMixed: boolean): Promise
     returned.sort((a, b) => a - b),
     Array.from({ length: 45 }, (_, i) => 2 * i + 2),
   )
+  await checkLargeWrites(gateways)
 }
 
 /** Listens at every node, and notifies through each. */

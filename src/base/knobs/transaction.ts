@@ -49,6 +49,11 @@ export const transactionKnobs = {
   abortChunksAfterMicros: threshold(60_000_000, 500_000),
   /** After so many single lock requests, as a row trigger makes, generated keys take no lock. */
   manyLockRequests: threshold(32, 1),
+  /** After so many, a transaction asks for a span lock. */
+  spanLockRequests: threshold(64, 1, 3),
+  /** How long it keeps one, and how many row locks it takes under one. */
+  spanLockMs: threshold(20, 1, 100),
+  maxSpanLockRows: threshold(4096, 2),
   /** Generated keys that one transaction inserts without a lock. */
   maxDeferredClaims: threshold(32_768, 3),
   /** A commit with more key checks skips the SSTables that are too old to matter. */
@@ -145,6 +150,8 @@ export const transactionKnobs = {
   optimisticRuns: fastPath(),
   /** Generated keys are checked at commit instead of locked. */
   deferredClaims: fastPath(),
+  /** A gateway grants row locks by itself, under a short lock on their span. */
+  spanLocks: fastPath(),
   /** One request locks and reads the row of an UPDATE by key. */
   lockingReads: fastPath(),
   /** A worker thread reads at a snapshot in shared memory while its node has no undecided write. */
@@ -215,6 +222,8 @@ export const transactionProbes = [
   'snapshotMoved',
   'snapshotStaysUncertain',
   'sortedPrepare',
+  'spanLock',
+  'spanLockLost',
   'stagedCommitAborted',
   'stagedCommitRecovered',
   'stagedIntervalsDisjoint',

@@ -14,7 +14,7 @@
 import { DbError, knobs, onDbError } from '../../base/index.ts'
 import { Rpc, serviceChanges } from '../../cluster/index.ts'
 import { encode } from '../../encoding/codec.ts'
-import { Backoff, sleep } from '../../io/index.ts'
+import { Backoff, sleep, waitAtMost } from '../../io/index.ts'
 import { type Configuration, replicasOf } from '../raft/index.ts'
 import { covers, nodeOfReplica, replicaOn } from './descriptor.ts'
 import type { Host } from './host.ts'
@@ -263,6 +263,10 @@ export class Changes {
       throw backlogged(replica.partition.id)
     replica.frozen = true
     try {
+      const spanLocks = machine.events.awaitSpanLocks?.(replica)
+      if (spanLocks !== undefined) await waitAtMost(this.#host.io.tasks, transferMs / 4, spanLocks)
+      // Losing and regaining the leadership during the wait unfreezes it.
+      if (spanLocks !== undefined && !(replica.frozen && replica.serving)) throw notLeading(replica.partition.id)
       const locks = Buffer.from(machine.events.exportLocks(replica)).toString('base64')
       await changeRpc.call(
         transport,

@@ -33,6 +33,8 @@ export interface LeaseEvents {
   /** The replica serves from now on. The clock is above every timestamp that earlier leaseholders may have served. */
   leaseAcquired(replica: PartitionReplica): void
   leaseLost(replica: PartitionReplica): void
+  /** Returns a wait if gateways have row locks that `exportLocks` does not know yet. */
+  awaitSpanLocks?(replica: PartitionReplica): Promise<unknown> | undefined
   /** A cooperative transfer carries the partition's row locks to the next leaseholder. */
   exportLocks(replica: PartitionReplica): Uint8Array
   importLocks(replica: PartitionReplica, term: number, locks: Uint8Array): void

@@ -369,6 +369,8 @@ export class ClusterStore extends StoreState implements TransactionStore {
     const { host, gatewayLeases: leases, leaseholder } = this
     if (host.health.isStalled) leaseholder.pending.abandonDeposed()
     for (const node of leases.blockers(this.rows, leaseholder.locks.byName)) this.forgetNode(node)
+    for (const node of leaseholder.locks.spans.blockers(host.clock.last, (one) => leases.hasExpired(one)))
+      this.forgetNode(node)
     for (const node of leases.blockers(this.tables, this.tableLocks.owners)) this.forgetNode(node)
     for (const replica of host.idle.awake) {
       if (!replica.serving) continue

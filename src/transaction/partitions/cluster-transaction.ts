@@ -250,7 +250,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     )
       return this.get(key)
     const requested = this.pending.byName.has(`lock ${this.text(key)}`)
-    if (!requested && this.#lacksHere(key)) return this.get(key)
+    if (!requested && (this.#locks?.spans?.covers(key) || this.#lacksHere(key))) return this.get(key)
     if (this.#hasReadStale) throw staleReader()
     this.access()
     if (this.locks.lock(key, mode, 'wait', true) === WAIT) return WAIT
@@ -421,6 +421,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   /** Retakes its row locks under the chosen leases. */
   retakeLocks(isChosen: (lease: LeaseId) => boolean): Promise<void> | undefined {
+    this.#locks?.spans?.endUnder(isChosen)
     return this.#locks?.leases.retake(isChosen)
   }
 
@@ -442,6 +443,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     try {
       if (!this.ended && this.beforeCommit?.() === WAIT) return WAIT
       this.beforeCommit = undefined
+      if (!this.ended && this.#locks?.spans?.endAll() === WAIT) return WAIT
       const holdsLocks = reliesOnLocks && !this.ended && (this.lockCount > 0 || this.#strongLocks !== undefined)
       if (holdsLocks && this.overlay.empty && !this.pending.get('confirm', () => this.#confirmLocks())) return WAIT
       return this.#commit()

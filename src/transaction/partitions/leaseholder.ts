@@ -79,7 +79,7 @@ export class Leaseholder implements MachineEvents {
   quiescent(replica: PartitionReplica): boolean {
     // A split or merge is waiting.
     this.settlement.flush()
-    return this.pending.flightsOf(replica).length === 0
+    return this.awaitSpanLocks(replica) === undefined && this.pending.flightsOf(replica).length === 0
   }
 
   hasBulkLocks({ partition }: PartitionReplica): boolean {
@@ -88,6 +88,10 @@ export class Leaseholder implements MachineEvents {
 
   prepareSplit(replica: PartitionReplica, key: Uint8Array): Promise<boolean> {
     return this.tokens.copyFences(replica, key)
+  }
+
+  awaitSpanLocks({ partition }: PartitionReplica): Promise<unknown> | undefined {
+    return this.locks.spans.blockingSpan(undefined, partition)
   }
 
   exportLocks({ partition }: PartitionReplica): Uint8Array {

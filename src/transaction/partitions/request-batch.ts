@@ -12,6 +12,9 @@ import type { Snapshot } from './reads/snapshot.ts'
 import type { BatchRequest, LockItem, ScanItem } from './requests.ts'
 import { batchOperation, nearBatchOperation } from './routing.ts'
 
+/** Estimate: a request with no more locks serves a single row. */
+const maxRowLocks = 8
+
 interface WantedKey {
   readonly key: Uint8Array
   readonly text: string
@@ -207,6 +210,7 @@ export class RequestBatch implements BatchedAccess {
       scans,
     }
     if (group.locks.length > 0) locks.noteLeaderOf(key)
+    if (group.locks.length <= maxRowLocks) for (const lock of group.locks) locks.noteRequest(lock.key)
     const answer = await (snapshot.stale && !scans.some((scan) => scan.latest)
       ? store.askNear(nearBatchOperation, batchOperation, key, request, this.#transaction)
       : store.routing.ask(batchOperation, key, request, this.#transaction))

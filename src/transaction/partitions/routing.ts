@@ -11,7 +11,20 @@
 
 import { DbError, knobs, probe, type Timestamp } from '../../base/index.ts'
 import { RemoteFailure, serviceTransaction, type Transport } from '../../cluster/index.ts'
-import { block, type Codec, flag, i64, listOf, maybe, nothing, struct, u16, u32, varint } from '../../encoding/codec.ts'
+import {
+  block,
+  type Codec,
+  flag,
+  i64,
+  listOf,
+  maybe,
+  nothing,
+  struct,
+  u8,
+  u16,
+  u32,
+  varint,
+} from '../../encoding/codec.ts'
 import { ByteReader, ByteWriter, beginMessage, endMessage } from '../../encoding/index.ts'
 import { PeriodicTask, sleep } from '../../io/index.ts'
 import { decodeRoute, encodeRoute, type Host, keySpan, nodeOfReplica } from '../../replication/index.ts'
@@ -44,6 +57,7 @@ import { chunkEntry } from './commit/chunks.ts'
 import { anchorEntry, recordEntry } from './entry.ts'
 import type { Leaseholder } from './leaseholder.ts'
 import { lockBatchRequest, lockBatchResponse, serveLockBatch } from './locks/serve-lock-batch.ts'
+import { lockSpan, spanGrant, spanLockRequest, spanUnlockRequest, unlockSpan } from './locks/span-locks.ts'
 import { Misrouted, OutcomeUnknown, Regroup } from './misrouted.ts'
 import { feedRequest, feedResponse, serveClock, serveHistory, serveWatch } from './reads/feed-service.ts'
 import { clockReading } from './reads/leased-spans.ts'
@@ -129,6 +143,8 @@ const emptyRun = struct({ count: varint, node: u32, lease: leaseId, at: i64 })
 operation(40, nothing, emptyRun, ({ host }) => ({ count: 0, node: host.nodeId, lease: noLease, at: 0 }))
 export const tokenOperation = operation(41, tokenRequest, tokenResponse, (at, r) => at.tokens.search(r))
 export const lockBatchOperation = operation(42, lockBatchRequest, lockBatchResponse, serveLockBatch)
+export const lockSpanOperation = operation(43, spanLockRequest, spanGrant, lockSpan)
+export const unlockSpanOperation = operation(44, spanUnlockRequest, u8, unlockSpan)
 const releaseOperation = operation(11, releaseRequest, nothing, (at, r) => at.locks.release(r))
 
 /** A node that holds every lease appends its clock to these responses, which saves the reader a clock round. */

@@ -29,6 +29,21 @@ export function testSharedBehaviour(connect: (t: TestContext) => ReturnType<type
     assert.equal(await a.onWorkers(), 9)
   })
 
+  test('the batch writer locks exactly its rows, whether they are few or many', async (t) => {
+    const [a, b] = [await connect(t), await connect(t)]
+    const table = await accounts(a, 3000)
+    await a.value(`analyze ${table}`)
+    const few = `update ${table} set balance = balance + 1 where id % 500 = 0`
+    await a.value(few)
+    await a.value('begin')
+    await a.value(few)
+    await assert.rejects(b.value(`select from ${table} where id = 3000 for update nowait`), { code: '55P03' })
+    await b.value(`update ${table} set balance = 0 where id = 2999`)
+    await a.value(`update ${table} set balance = balance + 1`)
+    await a.value('commit')
+    assert.equal(await a.value(`select sum(balance)::int from ${table}`), 3000 * 101 + 12 - 100)
+  })
+
   test('a query that locks after a long result can still leave the worker', async (t) => {
     const a = await connect(t)
     const table = await accounts(a)

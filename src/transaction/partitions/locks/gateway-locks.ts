@@ -14,6 +14,7 @@ import type { ClusterTransaction } from '../cluster-transaction.ts'
 import type { Page } from '../reads/cluster-cursor.ts'
 import { type LockAnswer, type LockRequest, latestTimestamp, type Version } from '../requests.ts'
 import { lockOperation, readOperation } from '../routing.ts'
+import { GatewaySpans } from './gateway-spans.ts'
 import { LockBatch } from './lock-batch.ts'
 import { LockLeases } from './lock-leases.ts'
 
@@ -36,6 +37,8 @@ export class GatewayLocks {
   /** Nodes that may hold row locks of the transaction. */
   readonly nodes = new Set<number>()
   readonly leases: LockLeases
+  /** Set after many requests. */
+  spans: GatewaySpans | undefined
   /** How many more locks the current window may acquire. */
   quota: number | undefined
   /** Rises when spare locks are released. */
@@ -48,6 +51,8 @@ export class GatewayLocks {
   contendedNode = 0
   /** The number of requests that it has made for one lock. */
   singleRequests = 0
+  /** The same, with the locks of short dry runs. */
+  #fewLockRequests = 0
   #requestMicros = 0
   /** At least the number of its reads whose results have not been taken. */
   #pendingReads = 0
@@ -108,6 +113,13 @@ export class GatewayLocks {
   noteLeaderOf(key: Uint8Array): void {
     const node = this.#transaction.store.routing.leaderOf(key)
     if (node !== 0) this.nodes.add(node)
+  }
+
+  /** Counts a lock that has a round trip nearly to itself. */
+  noteRequest(key: Uint8Array): void {
+    if (++this.#fewLockRequests < knobs.spanLockRequests || !knobs.spanLocks) return
+    this.spans ??= new GatewaySpans(this.#transaction)
+    this.spans.noteRequest(key)
   }
 
   /** See `Prefetcher.announce`. */
@@ -244,7 +256,9 @@ export class GatewayLocks {
   #lockDry(key: Uint8Array, text: string, mode: number): Step {
     const { store, owner, batch } = this.#transaction
     if (this.#refused.has(text) || (this.quota ?? 1) <= 0) throw abandoned
-    const answer = store.leaseholder.locks.lockNow(this.#request(key, mode, 'skip'), owner)
+    const answer =
+      this.spans?.lock(key, text, mode) ?? store.leaseholder.locks.lockNow(this.#request(key, mode, 'skip'), owner)
+    if (answer === WAIT) return WAIT
     if (answer === undefined) batch.wantLock(key, text, mode)
     else this.prefetched(text, mode, answer, this.epoch)
     return ROW
@@ -262,8 +276,9 @@ export class GatewayLocks {
     // The lock may guard a span that was scanned without it.
     if (this.guardedPages !== undefined) this.#guarded = undefined
     if (pending.byName.size === 0 || !pending.byName.has(name)) {
-      const answer = store.leaseholder.locks.lockNow(this.#request(key, mode, policy), owner)
-      if (answer !== undefined) return answer
+      const answer =
+        this.spans?.lock(key, text, mode) ?? store.leaseholder.locks.lockNow(this.#request(key, mode, policy), owner)
+      if (answer !== undefined) return answer === WAIT ? undefined : answer
     }
     if (policy === 'wait' && this.#refused.has(text)) this.releaseSpare()
     const tries = policy === 'wait' && (this.#spare.size > 0 || this.#batches.some((one) => one.spareCount > 0))
@@ -271,6 +286,7 @@ export class GatewayLocks {
       const request = this.#request(new Uint8Array(key), mode, tries ? 'skip' : policy, ifExists)
       this.noteLeaderOf(key)
       this.singleRequests++
+      this.noteRequest(key)
       this.#released?.delete(text)
       this.#requestMicros = store.host.now()
       return store.routing.ask(lockOperation, request.key, request, this.#transaction)
@@ -310,7 +326,7 @@ export class GatewayLocks {
       if (version !== undefined) this.#pendingReads--
       return version
     }
-    if (this.#refused.has(text) || this.#windows === 0) throw abandoned
+    if (this.#refused.has(text) || this.#windows === 0 || this.spans?.covers(key)) throw abandoned
     this.#released?.delete(text)
     // The weakest lock brings the version along.
     batch.wantLock(key, text, forKeyShare).assumedAbsent ||= readsValue
@@ -343,6 +359,10 @@ export class GatewayLocks {
     store.routing.release(this.nodes, { owner, keys, keptMode })
   }
 
+  releaseSpareAmong(texts: ReadonlySet<string>): void {
+    if (!texts.isDisjointFrom(this.#spare)) this.releaseSpare()
+  }
+
   releaseSpare(): void {
     const { rowLocks, ended } = this.#transaction
     const spare = [...this.#spare.keys()].map(textKey).concat(...this.#batches.map((one) => one.spareKeys()))
@@ -356,7 +376,9 @@ export class GatewayLocks {
   }
 
   /** Releases locks that the transaction does not count as held. One that stayed behind could cause a false deadlock. */
-  releaseEarly(keys: Uint8Array[]): void {
+  releaseEarly(all: Uint8Array[]): void {
+    const keys = this.spans?.deferReleases(all) ?? all
+    if (keys.length === 0) return
     const transaction = this.#transaction
     const { store, ownerId: owner } = transaction
     if (this.#released === undefined || this.#released.size > knobs.spareLocks) this.#released = new Set()

@@ -5,7 +5,7 @@
  * spare locks (gateway-locks.ts) until the statement takes them. A key that is locked, or whose version is not the expected
  * one, gets an ordinary response, as after a dry run.
  */
-import { knobs, probe, type Timestamp } from '../../../base/index.ts'
+import { knobs, probe, type Timestamp, WAIT } from '../../../base/index.ts'
 import { covers, keySpan } from '../../../replication/index.ts'
 import type { Span } from '../../../storage/index.ts'
 import type { KeyNeed } from '../../batched-access.ts'
@@ -86,6 +86,7 @@ export class LockBatch {
   grantOf(id: number): Grant | null | undefined {
     if (this.#list !== undefined)
       return void this.#transaction.waitUntil((this.#loading ??= Promise.resolve().then(() => this.#load())))
+    if (this.#grants[id] === undefined && this.#transaction.locks.spans?.endAll() === WAIT) return undefined
     while (this.#grants[id] === undefined)
       if (this.#transaction.pending.get(lockBatchRequests, () => this.#requestFrom(id)) === undefined) return undefined
     return this.#grants[id]

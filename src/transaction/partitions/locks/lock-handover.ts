@@ -137,6 +137,11 @@ export class LockHandover {
     if (replica.partition.id === request.partition && !replica.frozen) this.#import(replica, request)
   }
 
+  /** Whether locks of the previous lease may still come. */
+  isAccepting(replica: PartitionReplica): boolean {
+    return this.#recent.has(replica)
+  }
+
   /** Call periodically. */
   expire(): void {
     const isFull = (this.#locks.grants?.size ?? 0) > knobs.lockHandoverGrants

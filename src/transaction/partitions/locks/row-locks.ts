@@ -20,6 +20,7 @@ import type { LeaseHost, Leases } from '../leases.ts'
 import { Misrouted } from '../misrouted.ts'
 import type { KeyCheck, LeaseId, LockAnswer, LockRequest, OwnerId, ReleaseRequest, UnlockRequest } from '../requests.ts'
 import type { RecentGrants } from './recent-grants.ts'
+import { SpanLocks } from './span-locks.ts'
 
 /** A lease transfer carries the partition's locks in one message. */
 const maxExportedLocks = 200_000
@@ -37,6 +38,7 @@ export class RowLocks {
   grants: RecentGrants | undefined
   /** New leases that grant no lock until the promise resolves, so that gateways can retake theirs first. */
   readonly recalls = new Map<PartitionReplica, Promise<void>>()
+  readonly spans: SpanLocks = new SpanLocks()
   readonly #host: LeaseHost
   readonly #leases: Leases
   readonly #pending: PendingWrites
@@ -80,7 +82,11 @@ export class RowLocks {
 
   /** False once the transaction has ended or its gateway has left. Nobody would release a later lock. */
   isOwner(id: OwnerId, owner: LockOwner): boolean {
-    return this.#owners.get(ownerName(id)) === owner
+    return this.ownerOf(id) === owner
+  }
+
+  ownerOf(id: OwnerId): LockOwner | undefined {
+    return this.#owners.get(ownerName(id))
   }
 
   /** Makes a session of this node known as the owner that its id names. */
@@ -110,7 +116,7 @@ export class RowLocks {
   }
 
   #tryAcquire(owner: LockOwner, key: Uint8Array, mode: number): boolean {
-    return this.#rows.tryLock(owner, this.#setOf(owner), key, mode)
+    return this.spans.blocking(owner, key) === undefined && this.#rows.tryLock(owner, this.#setOf(owner), key, mode)
   }
 
   #setOf(owner: LockOwner): LockSet {
@@ -145,7 +151,7 @@ export class RowLocks {
       const replica = this.#leases.serving(key, 0)
       // A transfer has already sent the locks to the next leader, which would never learn of this one.
       if (replica.frozen) throw new Misrouted(undefined)
-      const recall = this.recalls.get(replica)
+      const recall = this.recalls.get(replica) ?? this.spans.blocking(owner, key)
       if (recall !== undefined) {
         await recall
         continue
@@ -282,7 +288,8 @@ export class RowLocks {
 
   /** Whether another transaction has locked the row to write it. */
   isWrittenByOther(id: OwnerId, key: Uint8Array): boolean {
-    return this.#rows.blocks(this.#owners.get(ownerName(id)), key, forShare)
+    const owner = this.ownerOf(id)
+    return this.spans.blocking(owner, key) !== undefined || this.#rows.blocks(owner, key, forShare)
   }
 
   /** Releases all locks of a transaction without writes, and returns true, if this node has held these without a break. */
@@ -330,6 +337,7 @@ export class RowLocks {
   }
 
   releaseAll(owner: LockOwner): void {
+    this.spans.end((lock) => lock.owner === owner)
     const locks = this.#held.get(owner)
     if (locks === undefined) return
     this.#held.delete(owner)
@@ -340,6 +348,7 @@ export class RowLocks {
   /** Releases the locks in a partition that this node no longer leads. */
   lose(span: Span): void {
     const { start, end } = span
+    this.spans.end((lock) => covers(span, lock.span.start))
     for (const [owner, locks] of this.#held)
       if (locks.isBulk) this.#loseBulk(owner, locks, span)
       else for (const id of locks.heldIn(start, end)) this.#releaseOne(owner, locks, id)
@@ -388,11 +397,13 @@ export class RowLocks {
   /** The partitions that this node leads and in which the owner holds locks. */
   #partitionsOf(owner: LockOwner): Span[] {
     const locks = this.#held.get(owner)
+    const spans = new Set<Span>(
+      this.spans.of(owner).flatMap(({ span }) => this.#host.replicaFor(span.start)?.partition ?? []),
+    )
     if (locks?.isBulk)
       return [...this.#host.replicas.values()].flatMap((one) =>
-        one.serving && locks.mayHoldIn(one.partition) ? one.partition : [],
+        one.serving && (locks.mayHoldIn(one.partition) || spans.has(one.partition)) ? one.partition : [],
       )
-    const spans = new Set<Span>()
     let last: Span | undefined
     for (let id = 0; locks !== undefined && id < locks.size; id++) {
       if (locks.mode(id) < 0 || (last !== undefined && locks.isHeldIn(id, last.start, last.end))) continue
@@ -407,6 +418,12 @@ export class RowLocks {
   hasAnyIn(span: Span, except?: OwnerId): boolean {
     const own = except && this.heldBy(except)
     for (const locks of this.#held.values()) if (locks !== own && locks.mayHoldIn(span)) return true
+    return this.spans.blockingSpan(except && this.ownerOf(except), span) !== undefined
+  }
+
+  hasWaiterIn(span: Span): boolean {
+    for (const { waiting } of this.#owners.values())
+      if (waiting?.table === this.#rows && covers(span, textKey(waiting.lock.key))) return true
     return false
   }
 
@@ -415,9 +432,11 @@ export class RowLocks {
     return false
   }
 
-  /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many. */
+  /** Encodes a partition's locks for its next leader. Throws object_in_use if they are too many, or not all known. */
   export({ start, end }: Span): Uint8Array {
     if (this.hasBulkIn({ start, end })) throw tooManyLocks(knobs.maxHandedOverLocks)
+    if (this.spans.blockingSpan(undefined, { start, end }) !== undefined)
+      throw new DbError('object_in_use', 'the lease cannot move until a gateway has handed in its row locks')
     const out: ExportedLock[] = []
     for (const [name, owner] of this.#owners) {
       const locks = this.#held.get(owner)

@@ -94,9 +94,10 @@ export async function serveLockBatch(
       const mode = modes[next] & 3
       // The gateway has missed a split.
       if (!covers(replica.partition, key)) continue
-      // A commit in flight waits for no lock, so waiting for it cannot deadlock.
+      // A commit in flight and a span lock end without a lock, so waiting for them cannot deadlock.
       const commit = pending.busy && pending.blocking(keyText(key, 0, key.length), maxTimestamp, owner.session)
-      if (commit) return commit.ready()
+      const wait = commit ? commit.ready() : locks.spans.blocking(holder, key)
+      if (wait !== undefined) return wait
       let isExpected =
         areUnchanged || ((modes[next] & expectsUnchanged) !== 0 && isUnchanged({ start: key, end: successor(key) }))
       found.timestamp = 0

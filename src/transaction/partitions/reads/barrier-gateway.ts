@@ -23,6 +23,11 @@ export interface Barrier {
   readonly replicas: readonly (readonly [replica: PartitionReplica, spans: readonly Span[]])[]
 }
 
+export interface LatestBarrier {
+  readonly at: Timestamp
+  readonly final: FinalSpans
+}
+
 interface Part {
   readonly spans: readonly Span[]
   readonly leader: number
@@ -63,13 +68,13 @@ export async function passBarrier(transaction: ClusterTransaction, spans: readon
 }
 
 /**
- * Makes a part of one Raft partition final here at its leaseholder's current time, for a scan of the newest versions.
+ * Makes a part of one Raft partition final here at its leaseholder's current time, for reads of the newest versions.
  * Returns undefined if that would take long.
  */
 export async function passLatestBarrier(
   transaction: ClusterTransaction,
   span: Span,
-): Promise<{ readonly at: Timestamp; readonly final: FinalSpans } | undefined> {
+): Promise<LatestBarrier | undefined> {
   probe('readBarrier')
   const part: Part = { spans: [span], leader: transaction.store.routing.leaderOf(span.start) }
   part.response = await ask(transaction, part, { at: chooseTimestamp, uncertainTo: 0, chosenBy: 0 })

@@ -22,7 +22,7 @@ import type { ScanProgram } from '../../transaction.ts'
 import { ByteCache } from '../byte-cache.ts'
 import type { ClusterTransaction } from '../cluster-transaction.ts'
 import type { ScanAnswer, ScanItem } from '../requests.ts'
-import { passLatestBarrier } from './barrier-gateway.ts'
+import { type LatestBarrier, passLatestBarrier } from './barrier-gateway.ts'
 import { intersect, rest } from './scan-part.ts'
 
 /** A fetched part of a scan. */
@@ -60,7 +60,7 @@ export class ClusterCursor implements EngineCursor {
   #paged: PartitionReplica | undefined
   #tried: PartitionReplica | undefined
   #passing: Promise<void> | undefined
-  #barrier: Awaited<ReturnType<typeof passLatestBarrier>>
+  #barrier: LatestBarrier | undefined
   /** Counts parts and seeks. A scan that goes on asks for more at a time. */
   #parts = 0
 

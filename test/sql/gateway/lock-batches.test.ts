@@ -154,3 +154,29 @@ test('an upsert reads its unchanged rows from the gateway’s replica', async (t
   assert.equal(await one(db, 'select sum(n)::int from t'), 2 * rows + 110)
   assert.ok(shipped.callCount() < 1100, `${shipped.callCount()} versions`)
 })
+
+test('a row that was waited for can be locked more strongly afterwards', async (t) => {
+  const [cluster, db, other] = await start(t)
+  await using holder = await other.begin()
+  await holder.query('update t set n = 1 where id = 700')
+  const merged = db.query(`merge into t using generate_series(1, ${rows}) g on id = g
+    when matched and n = 1 then delete when matched then update set n = 2`)
+  await cluster.advance('1s')
+  await holder.commit()
+  await merged
+  assert.equal(await one(db, 'select sum(n)::int from t'), 2 * (rows - 1))
+})
+
+test('a statement that follows a cancelled one keeps the locks that both have asked for', async (t) => {
+  const [cluster, db] = await start(t)
+  using _delay = cluster.delay(10)
+  for (const ms of [5, 25, 45]) {
+    await using tx = await db.begin()
+    await tx.query('savepoint s')
+    await assert.rejects(tx.script(`set local statement_timeout = ${ms}; update t set n = 1`), { sqlstate: '57014' })
+    await tx.query('rollback to s')
+    await tx.query('update t set n = n + 1 where id % 1024 = 100')
+    await tx.commit()
+  }
+  assert.equal(await one(db, 'select sum(n)::int from t'), 15)
+})

@@ -57,6 +57,8 @@ export class GatewayLocks {
   /** At least the number of its reads whose results have not been taken. */
   #pendingReads = 0
   #lastText: string | undefined
+  /** The key of the single request in flight. A later, stronger lock would pick up a response that was left behind. */
+  #awaitedText: string | undefined
   readonly #transaction: ClusterTransaction
   readonly #versions = new ByteCache<LockAnswer>()
   readonly #spare = new Map<string, Spare>()
@@ -148,8 +150,10 @@ export class GatewayLocks {
 
   /** Releases locks that were granted after their statement had given them up. */
   abandon(keys: readonly Uint8Array[]): void {
-    for (const key of keys) this.#spare.set(keyText(key, 0, key.length), { mode: forKeyShare, answer: undefined })
-    this.releaseSpare()
+    for (const text of keys.map((key) => keyText(key, 0, key.length)))
+      if (!this.#spare.has(text)) this.#spare.set(text, { mode: forKeyShare, answer: undefined })
+    // The release could undo a request in flight for the same key.
+    if (!this.#transaction.pending.byName.values().some(({ state }) => state === 'waiting')) this.releaseSpare()
   }
 
   /** @param ifExists see `LockRequest` */
@@ -158,7 +162,8 @@ export class GatewayLocks {
     const { rowLocks, run } = transaction
     const held = rowLocks.find(key)
     if (held >= 0 && rowLocks.mode(held) >= mode) return ROW
-    const announced = this.#batches.length === 0 || ifExists ? undefined : this.#lockAnnounced(key, mode)
+    const isSingle = ifExists || (this.#awaitedText !== undefined && this.#awaitedText === transaction.text(key))
+    const announced = this.#batches.length === 0 || isSingle ? undefined : this.#lockAnnounced(key, mode)
     if (announced !== undefined) return announced
     const text = transaction.text(key)
     this.#released?.delete(text)
@@ -292,6 +297,7 @@ export class GatewayLocks {
       return store.routing.ask(lockOperation, request.key, request, this.#transaction)
     }
     const answer = pending.get(name, ask, 'lock')?.value
+    this.#awaitedText = answer === undefined ? text : undefined
     if (answer?.granted) this.holdsHotRow ||= answer.at - answer.timestamp < store.host.now() - this.#requestMicros
     if (answer?.hasWaited) this.contendedNode = answer.node
     if (answer === undefined || answer.at > 0 || policy !== 'wait') return answer

@@ -23,7 +23,9 @@ export interface TransactionStore {
   readonly tables: LockTable
   readonly advisory: LockTable
   /** This node's open transactions. */
-  readonly active: Iterable<Pick<OwnedTransaction, 'id' | 'owner' | 'startMicros'>> & { readonly size: number }
+  readonly active: Iterable<Pick<OwnedTransaction, 'id' | 'owner' | 'startMicros' | 'overlay'>> & {
+    readonly size: number
+  }
   /** Counts of ended transactions, for pg_stat_database and metrics. */
   readonly commits: number
   readonly rollbacks: number

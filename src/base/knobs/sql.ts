@@ -67,6 +67,8 @@ export const sqlKnobs = {
   minRowWriteMicros: threshold(1, 0),
   /** Interval between rounds of automatic ANALYZE. */
   autoAnalyzeMs: threshold(15_000, 2_000),
+  /** Consecutive rounds that large changes may defer. The wait then equals PostgreSQL's `autovacuum_naptime`. */
+  maxDeferredAnalyzeRounds: threshold(3, 0),
   /** Tables without a local write that such a round also checks. */
   sweptUnwrittenTables: threshold(200, 2),
   /** Values that ANALYZE decodes or groups without yielding. */

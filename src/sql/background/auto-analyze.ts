@@ -48,6 +48,7 @@ export class AutoAnalyze {
   /** By database and OID. */
   readonly #tables = new Map<string, WatchedTable>()
   #roundNumber = 0
+  #deferredRounds = 0
   /** The one job that waits for the maintenance window. Rounds go on, for index maintenance. */
   #held: Promise<void> | undefined
   /** Entries of tables, superseded versions among them, when they were read: rows alone would look outdated for ever. */
@@ -77,6 +78,7 @@ export class AutoAnalyze {
    */
   async #round(): Promise<void> {
     const { store, io } = this.#database
+    if (this.#defersRound()) return
     this.#followCatalogs()
     const period = Math.ceil(this.#tables.size / knobs.sweptUnwrittenTables)
     let [position, checks] = [this.#roundNumber++, 0]
@@ -93,6 +95,15 @@ export class AutoAnalyze {
       probe('autoAnalyzeCheck')
       await this.#turns.take(relation.oid, () => this.#maintain(databaseOid, relation))
     }
+  }
+
+  /** Beside a large change, an analysis would take a third of the thread, and its statistics would soon be outdated. */
+  #defersRound(): boolean {
+    const { active, largeBytes } = this.#database.store
+    const hasLargeChange = Iterator.from(active).some(({ overlay }) => overlay.bytes > largeBytes)
+    const defers = hasLargeChange && this.#deferredRounds < knobs.maxDeferredAnalyzeRounds
+    this.#deferredRounds = defers ? this.#deferredRounds + 1 : 0
+    return defers
   }
 
   #followCatalogs(): void {

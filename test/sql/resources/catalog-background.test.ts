@@ -80,3 +80,19 @@ test('span rules that follow each change equal those derived at a start', async 
   }
   assert.deepEqual(await Promise.all(['placed', 't2', 't0', 'last'].map(replicasOf)), [1, 1, undefined, undefined])
 })
+
+test('a large change defers automatic ANALYZE, but only for a few rounds', async (t) => {
+  const cluster = await start(t, tables(2), { autoAnalyzeMs: 1000, maxDeferredAnalyzeRounds: 8 })
+  const writers = await Promise.all(cluster.alive.map((node) => session(cluster, node)))
+  const app = await session(cluster, 2)
+  const estimate = async () => (await column(app, "select reltuples::int from pg_class where relname = 't0'"))[0]
+  await app.query('create table wide (body text)')
+  for (const writer of writers) {
+    await writer.query('begin')
+    await writer.query('insert into wide select repeat(md5(i::text), 50) from generate_series(1, 1000) i')
+  }
+  await app.query('insert into t0 select generate_series(1, 100)')
+  await cluster.advance('4s')
+  assert.notEqual(await estimate(), 100)
+  await cluster.until(async () => (await estimate()) === 100, '10s')
+})

@@ -56,7 +56,7 @@ const onlyEnglish = 'A conversion that needs a locale other than C or en_US rais
 
 /** PostgreSQL's settings that do something here, and what they do where that is not all that they do there. */
 const effective: Readonly<Record<string, string>> = {
-  autovacuum: 'Automatic ANALYZE. Set with ALTER SYSTEM',
+  autovacuum: 'Automatic ANALYZE, which waits up to a minute for large changes to end. Set with ALTER SYSTEM',
   autovacuum_analyze_threshold: 'Set with ALTER SYSTEM',
   autovacuum_analyze_scale_factor: 'Set with ALTER SYSTEM',
   application_name: '',

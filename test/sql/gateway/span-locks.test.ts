@@ -19,7 +19,6 @@ async function start(
   for (const name of ['auto_split', 'auto_rebalance']) await db.query(`alter system set lattice.${name} = off`)
   await db.script(`create table t (id int primary key, n int, code int unique);
     insert into t select g, 0, g from generate_series(1, 2000) g`)
-  // The first lease accepts earlier locks for a while.
   await cluster.advance('5s')
   probeCounts.clear()
   return [cluster, db, cluster.connect(2)]
@@ -97,6 +96,13 @@ test('locks under a span lock outlive a lease transfer, a split and a crash of t
     await cluster.advance('5s')
   }
   assert.equal(await one(db, 'select sum(n)::int from t'), 900)
+})
+
+test('the right side of a split grants span locks at once', async (t) => {
+  const [cluster, db] = await start(t)
+  await cluster.splitAt('t', 1000)
+  await db.query(loop(1001, 1300, increment))
+  assert.ok(probeCounts.has('spanLock'))
 })
 
 test('the span lock of a crashed gateway ends', async (t) => {

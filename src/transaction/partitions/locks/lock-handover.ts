@@ -137,9 +137,10 @@ export class LockHandover {
     if (replica.partition.id === request.partition && !replica.frozen) this.#import(replica, request)
   }
 
-  /** Whether locks of the previous lease may still come. */
+  /** Whether locks of the previous lease may still come. The right side of a split has had none. */
   isAccepting(replica: PartitionReplica): boolean {
-    return this.#recent.has(replica)
+    const tenure = this.#recent.get(replica)
+    return tenure !== undefined && tenure.previousTerm !== birthTerm
   }
 
   /** Call periodically. */

@@ -96,7 +96,8 @@ test('an existing directory is encrypted with its spare segments and cold object
   await fill(plain)
   await plain.engine.moveCold()
   await plain.sql(`create table filler as select repeat('${marker}', 900) from generate_series(1, 100)`)
-  for (let i = 0; i < 20; i++) await plain.sql('insert into filler select * from filler limit 100')
+  // Only segments of the full size are recycled, and the first four are smaller.
+  for (let i = 0; i < 40; i++) await plain.sql('insert into filler select * from filler limit 100')
   await plain.engine.flush()
   await until('a segment is recycled', 120_000, async () => {
     await plain.sql(`update t set v = v where k = 'last'`)

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { DbError } from '../../base/index.ts'
 import { type Io, sleep } from '../../io/index.ts'
 import { SimRandom, type SimSolo, simIo } from '../../testing/index.ts'
-import { type CommitLog, openCommitLog } from '../index.ts'
+import { type CommitLog, openCommitLog, openKeyring } from '../index.ts'
 
 const directory = '/data'
 const open = (io: Io, options: { segmentBytes?: number; budgetBytes?: number } = {}) =>
@@ -72,18 +72,18 @@ test('records of many streams come back, in memory, from disk and after a restar
   })
 })
 
-test('the first segments are small, and what crosses over comes back', async () => {
+test('the first segment is small, the next ones are not, and what crosses over comes back', async () => {
   const sim = simIo(12)
   const segmentBytes = 2 << 20
   const payload = 'p'.repeat(50_000)
   await sim.run(async () => {
     const log = await open(sim.io, { segmentBytes })
-    assert.equal(log.stats().bytes, 128 << 10)
+    assert.equal(log.stats().bytes, segmentBytes / 2)
     for (let i = 1; i <= 50; i++) {
       append(log, 1, i, payload + i)
       await log.sync()
     }
-    assert.equal(log.stats().segments, 5)
+    assert.equal(log.stats().segments, 2)
   })
   const io = await reopen(sim, 'crash')
   await run(sim, async () => {
@@ -516,22 +516,40 @@ test('the segments and the ballast of a new log are small, and grow with it', as
       const file = await io.disk.open(`${directory}/${path}`)
       return await file.size().finally(() => file.close())
     }
-    let log = await openCommitLog({ io, directory, segmentBytes: 1 << 20 })
+    let log = await openCommitLog({ io, directory, segmentBytes: 4 << 20 })
     await sleep(io.tasks, 2000)
-    assert.deepEqual([log.stats().bytes, await sizeOf('BALLAST')], [128 << 10, 512 << 10])
-    const payloads = Array.from({ length: 60 }, (_, i) => String(i % 10).repeat(i === 1 ? 600_000 : 30_000))
+    assert.deepEqual([log.stats().bytes, await sizeOf('BALLAST')], [1 << 20, 512 << 10])
+    const payloads = Array.from({ length: 60 }, (_, i) => String(i % 10).repeat(i === 1 ? 2_400_000 : 120_000))
     for (const [i, payload] of payloads.entries()) {
       for (let room = log.makeRoom(payload.length); room; room = log.makeRoom(payload.length)) await room
       append(log, 1, i + 1, payload)
       await log.sync()
     }
     await sleep(io.tasks, 2000)
-    assert.deepEqual([await sizeOf('log/0000000004.log'), await sizeOf('BALLAST')], [1 << 20, 2 << 20])
+    assert.deepEqual([await sizeOf('log/0000000003.log'), await sizeOf('BALLAST')], [4 << 20, 8 << 20])
     await log.close()
-    log = await openCommitLog({ io, directory, segmentBytes: 1 << 20 })
+    log = await openCommitLog({ io, directory, segmentBytes: 4 << 20 })
     assert.deepEqual(await contents(log, 1), payloads)
     await sleep(io.tasks, 2000)
-    assert.equal(await sizeOf('BALLAST'), 2 << 20)
+    assert.equal(await sizeOf('BALLAST'), 8 << 20)
     await log.close()
   })
+})
+
+test('an encrypted record that has extended its segment is read after a restart', async () => {
+  const sim = simIo(14)
+  // Its group ends 8 bytes before a boundary of 16.
+  const payload = 'e'.repeat(50_001)
+  const openEncrypted = async (io: Io) => {
+    await io.disk.makeDirectory(directory)
+    const keys = await openKeyring(io, directory, { key: async () => new Uint8Array(32) })
+    return openCommitLog({ io, directory, segmentBytes: 16 * 1024, keys })
+  }
+  await sim.run(async () => {
+    const log = await openEncrypted(sim.io)
+    append(log, 1, 1, payload)
+    await log.sync()
+  })
+  const io = await reopen(sim)
+  await run(sim, async () => assert.deepEqual(await contents(await openEncrypted(io), 1), [payload]))
 })

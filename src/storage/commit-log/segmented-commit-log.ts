@@ -30,7 +30,6 @@ import {
   markBytes,
   restartKind,
   segmentHeaderBytes,
-  segmentNumberOf,
 } from './layout.ts'
 import { readEntries } from './read.ts'
 import { recoverLog } from './recovery.ts'
@@ -63,8 +62,7 @@ export async function openCommitLog(options: CommitLogOptions): Promise<CommitLo
   await openDataDirectory(io, options.directory)
   const directory = logDirectory(options.directory)
   const segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024
-  const newest = (await io.disk.list(directory)).reduce((most, name) => Math.max(most, segmentNumberOf(name) ?? 0), 0)
-  const ballast = await Ballast.open(io, options.directory, ballastBytes(newest, segmentBytes))
+  const ballast = await Ballast.open(io, options.directory, await ballastBytes(io, directory, segmentBytes))
   if (keys?.allowsPlaintext) await encryptSegments(io, directory, keys)
   const found = await recoverLog(io, directory, keys)
   const segments = new Segments(io, directory, found.identity ?? io.random.bytes(16), segmentBytes, ballast, keys)
@@ -319,9 +317,11 @@ class SegmentedCommitLog implements CommitLog {
 
   laggards(): { stream: number; index: number }[] {
     const budgetBytes = this.full ? 0 : this.#budgetBytes
-    const excess = Math.ceil((this.#segments.bytes - budgetBytes) / this.#segments.segmentBytes)
+    let excess = this.#segments.bytes - budgetBytes
     if (excess <= 0) return []
-    const limit = Math.min(this.#segments.used[0].number + excess, this.#segment) - 1
+    let limit = this.#segments.used[0].number - 1
+    while (excess > 0 && limit + 1 < this.#segment)
+      excess -= Math.min(this.#segments.capacity(++limit), this.#segments.segmentBytes)
     const out: { stream: number; index: number }[] = []
     for (const [stream, state] of this.#streams) {
       if (state.live > 0 && state.segmentOf(state.first) <= limit) out.push({ stream, index: state.lastWithin(limit) })

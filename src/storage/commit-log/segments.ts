@@ -14,11 +14,14 @@ import { type Ballast, diskFull } from '../ballast.ts'
 import { whenDescriptor } from '../descriptors.ts'
 import type { Keyring } from '../encryption/keyring.ts'
 import { readWhole, replaceFile } from '../replace-file.ts'
-import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from './layout.ts'
+import { encodeSegmentHeader, segmentHeaderBytes, segmentName, segmentNumberOf } from './layout.ts'
 import { SegmentCipher } from './sealed-groups.ts'
 
 const zeros = Buffer.alloc(1 << 20)
-const firstSegmentBytes = 128 << 10
+/** Limit: a smaller segment would keep too little for the votes of a node whose disk is full. */
+const firstSegmentBytes = 1 << 20
+/** The ballast until the second segment is prepared. Half of the first one is still free then. */
+const firstBallastBytes = 512 << 10
 /** Reserved for a full disk: one for the next segment, one for tables and small files. */
 const ballastSegments = 2
 
@@ -26,9 +29,11 @@ const ballastSegments = 2
 const usualBytes = (number: number, maxBytes: number): number =>
   Math.min(maxBytes, firstSegmentBytes * 2 ** (number - 1))
 
-/** Returns the size of the ballast while the newest segment has this number. */
-export function ballastBytes(newest: number, segmentBytes: number): number {
-  return ballastSegments * usualBytes(Math.max(1, newest) + 1, segmentBytes)
+/** Returns the size of the ballast for the log in a directory. */
+export async function ballastBytes(io: Io, directory: string, segmentBytes: number): Promise<number> {
+  if (segmentBytes <= firstSegmentBytes) return ballastSegments * segmentBytes
+  const newest = (await io.disk.list(directory)).reduce((most, name) => Math.max(most, segmentNumberOf(name) ?? 0), 0)
+  return newest > 1 ? ballastSegments * usualBytes(newest + 1, segmentBytes) : firstBallastBytes
 }
 
 export interface Segment {
@@ -159,6 +164,7 @@ export class Segments {
   /** Begins to prepare the segment of a number, unless that has begun; errors but a full disk end the node. */
   prepare(number: number): void {
     if (this.#next !== undefined) return
+    if (number > 1) this.#ballast.growTo(ballastSegments * usualBytes(number + 1, this.segmentBytes))
     this.#next = this.#prepareUntilDone(number)
     // It has ended the node, or was given up.
     this.#next.catch(() => undefined)
@@ -197,7 +203,6 @@ export class Segments {
     this.#next = undefined
     this.#prepared = undefined
     this.used.push(segment)
-    this.#ballast.growTo(ballastBytes(number, this.segmentBytes))
     this.#tellWatchers()
     return segment
   }

@@ -103,7 +103,8 @@ async function readSealed(segment: Segment, first: number, last: number): Promis
   let end = low + 1
   while (end < sealed.length && sealed[end] <= last) end++
   const start = sealed[low]
-  const bytes = Buffer.allocUnsafeSlow((sealed[end] ?? segment.written) - start)
+  // A group that has extended the file ends before its alignment.
+  const bytes = Buffer.allocUnsafeSlow((sealed[end] ?? Math.min(segment.written, segment.bytes)) - start)
   const count = await readAt(segment, bytes, bytes.length, start)
   if (count < bytes.length) throw corruptLog(segment.path, start + count, 'the file is truncated')
   for (let i = low; i < end; i++) segment.cipher!.open(bytes, sealed[i] - start, sealed[i])

@@ -20,7 +20,7 @@ import { SegmentCipher } from './sealed-groups.ts'
 const zeros = Buffer.alloc(1 << 20)
 /** Limit: a smaller segment would keep too little for the votes of a node whose disk is full. */
 const firstSegmentBytes = 1 << 20
-/** The ballast until the second segment is prepared. Half of the first one is still free then. */
+/** Limit: the ballast until the second segment is prepared. Half of the first one is still free then. */
 const firstBallastBytes = 512 << 10
 /** Reserved for a full disk: one for the next segment, one for tables and small files. */
 const ballastSegments = 2

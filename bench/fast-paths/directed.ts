@@ -22,7 +22,6 @@ const statements: Record<string, Case['sql']> = {
   'join on a short string': 'select count(*) from parcel a join parcel b using (label)',
   'head of a drained queue': 'select id from task order by id limit 1',
   'GIN build': 'begin; create index on parcel using gin ((array[depot, route])); rollback',
-  'B-tree build': 'create index by_weight on piece (weight, bin); commit; drop index by_weight',
   'cascading DELETE': 'begin; delete from bin; rollback',
   'UPDATE of all rows': 'update piece set weight = weight + 1',
   'INSERT of many rows': (i) =>

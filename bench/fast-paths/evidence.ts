@@ -19,11 +19,9 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         listTemplates: 'long IN list',
         batchExecution: 'filtered count',
         compiledRoutines: 'PL/pgSQL arithmetic',
-        jsonItemAccess: 'path into a 90 KB jsonb',
         carriedColumns: 'update beside a 90 KB jsonb',
         catalogSearch: 'columns after DDL',
         partitionPruning: 'one of 300 partitions',
-        'minRadixSortRows=1e9': 'window',
       },
       shop: {
         indexOnlyScans: 'correlated count',
@@ -31,7 +29,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         inlinedFunctions: 'SQL function per row',
         listLookup: 'Prisma, relation filter',
         prefixRanges: 'prefix by a parameter',
-        skipScan: 'second column of an index',
         semiJoins: 'customers without purchases',
         inlinedConditions: 'function as a condition (directed)',
         indexIntersection: 'two weak indexes (directed)',
@@ -46,8 +43,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         runtimeFilters: 'top ten of a join (directed)',
         deadSpans: 'head of a drained queue (directed)',
         postingLists: 'GIN build (directed)',
-        directCommits: 'B-tree build (directed)',
-        indexOnlyCascades: 'cascading DELETE (directed)',
         keyBatches: 'cascading DELETE (directed)',
         overlyingLoads: 'UPDATE of all rows (directed)',
         bulkInsert: 'INSERT of many rows (directed)',
@@ -61,8 +56,7 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
     },
   ],
   [{ system: 'standalone', cacheMiB: 16 }, { events: { sortedFetch: 'range of an index, small cache (directed)' } }],
-  [{ system: 'standalone', threads: 2 }, { sysbench: { assumedLocks: 'insert' } }],
-  [{ system: 'three-nodes', threads: 2 }, { sysbench: { quietSnapshots: 'point_select', pinnedReads: 'read_write' } }],
+  [{ system: 'three-nodes', threads: 2 }, { sysbench: { quietSnapshots: 'point_select' } }],
 ]
 
 export const readLeases = 'lattice.read_leases'

@@ -162,14 +162,6 @@ export interface Engine extends Resealable {
    * `beginApply`, whose rules hold. Parts that include a segment are in key order. Absent in engines without SSTables.
    */
   load?(parts: AsyncIterable<Uint8Array>, timestamp: Timestamp, cancelled: () => boolean): AsyncIterable<Uint8Array>
-  /** Whether `commitDirectly` may be tried. Absent in engines without SSTables. */
-  readonly commitsDirectly?: boolean
-  /**
-   * Applies an entry whose parts are not in the log. They become durable together with its position, or not at all.
-   * If it throws a DbError, nothing has changed.
-   * @param parts in key order. The engine has no version of the segments' storages
-   */
-  commitDirectly?(parts: readonly Uint8Array[], timestamp: Timestamp, position: LogPosition): Promise<void>
   /** The last index applied for a stream, 0 when none. After opening: the last one found in tables. */
   applied(stream: number): number
   /** The last index of a stream whose effects are durable in tables: the log may drop records up to it. */

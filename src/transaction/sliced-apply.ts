@@ -1,6 +1,6 @@
 /** Applies a large committed entry over many turns of the event loop, one part at a time. */
-import { DbError, knobs, probe, type Timestamp } from '../base/index.ts'
-import { stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
+import { knobs, type Timestamp } from '../base/index.ts'
+import { stampSet, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts } from '../replication/index.ts'
 import { type Engine, type LogPosition, writeSetOf } from '../storage/index.ts'
@@ -57,40 +57,4 @@ export async function applyInSlices(
   task.add(last)
   task.step(1)
   return task.step(Number.MAX_SAFE_INTEGER)
-}
-
-/** The parts of a direct commit. */
-export class UnloggedParts {
-  readonly all: readonly Uint8Array[]
-  /** Set if the SSTables could not be written, so that the entry was applied as empty. */
-  failure: Error | undefined
-
-  constructor(all: readonly Uint8Array[]) {
-    this.all = all
-  }
-
-  [Symbol.iterator](): Iterator<Uint8Array> {
-    return this.all.values()
-  }
-}
-
-/** As `applyInSlices`, for a direct commit (parts.ts). If its SSTables cannot be written, it applies an empty entry as a replay would. */
-export async function applyDirectly(target: ApplyTarget, parts: UnloggedParts): Promise<boolean> {
-  const { engine, io, recent, stream, index, timestamp, cancelled } = target
-  try {
-    await engine.commitDirectly!(parts.all, timestamp, target)
-  } catch (error) {
-    if (cancelled()) return false
-    if (!(error instanceof DbError)) io.fatal('building an SSTable failed', error)
-    parts.failure = error as DbError
-    engine.apply(new WriteSetBuilder().finish(timestamp), stream, index)
-    return true
-  }
-  probe('directCommits')
-  for (const part of parts) {
-    stampSet(new DataView(part.buffer, part.byteOffset), 0, timestamp)
-    recent.record(part, timestamp)
-    await io.scheduler.pace('applying a large commit', 'urgent')
-  }
-  return !cancelled()
 }

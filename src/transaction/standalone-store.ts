@@ -15,7 +15,7 @@ import { diskFull, type Engine, type Span, visitAll } from '../storage/index.ts'
 import { NodeHistory } from './feed/node-history.ts'
 import { needsRoom } from './full-disk.ts'
 import type { LockOwner } from './lock-table.ts'
-import { applyDirectly, applyInSlices, UnloggedParts } from './sliced-apply.ts'
+import { applyInSlices } from './sliced-apply.ts'
 import { standaloneSource } from './standalone-feed-source.ts'
 import { StandaloneTransaction } from './standalone-transaction.ts'
 import { readOnlyStandby, type TransactionStore, type VersionVisitor } from './store.ts'
@@ -100,7 +100,7 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     const { engine, io, history } = this
     const target = { engine, io, recent: history.recent, stream, index, timestamp, cancelled: () => io.dead }
     this.applyingParts = true
-    const applied = await (parts instanceof UnloggedParts ? applyDirectly(target, parts) : applyInSlices(target, parts))
+    const applied = await applyInSlices(target, parts)
     this.applyingParts = false
     if (!applied) return false
     this.#show(timestamp)
@@ -121,11 +121,6 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
 
   get full(): boolean {
     return this.#replica!.full
-  }
-
-  /** False while `#admit` would reject the parts. */
-  get commitsDirectly(): boolean {
-    return this.engine.commitsDirectly === true && !this.standby && !this.full && this.engine.damage() === undefined
   }
 
   /** What a commit or a part of so many bytes has to await before it asks again; see `CommitLog.makeRoom`. */
@@ -204,12 +199,10 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     }
   }
 
-  /** As `commit`, of all that `addPart` was given for the transaction, or of unlogged parts. */
+  /** As `commit`, of all that `addPart` was given for the transaction. */
   commitParts(parts: Parts, count: number, transactionId: number, applied: () => void): Timestamp {
     const timestamp = this.clock.next()
-    const entry =
-      parts instanceof UnloggedParts ? new WriteSetBuilder().finish(timestamp) : this.standIn(timestamp, count)
-    this.#replica!.propose(entry, transactionId, applied, parts)
+    this.#replica!.propose(this.standIn(timestamp, count), transactionId, applied, parts)
     return timestamp
   }
 

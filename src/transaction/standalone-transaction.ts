@@ -6,7 +6,6 @@ import { LocalTransaction } from './local-transaction.ts'
 import type { OwnedTransaction } from './owned-transaction.ts'
 import { addParts, type PreparedParts } from './parts.ts'
 import { ReadSet } from './read-set.ts'
-import { UnloggedParts } from './sliced-apply.ts'
 import type { StandaloneStore } from './standalone-store.ts'
 import { type LockPolicy, type RowLockPolicy, rowLockNotAvailable } from './transaction.ts'
 import type { TransactionImage } from './transaction-image.ts'
@@ -86,7 +85,6 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
   commit(): Step {
     if (this.state === 'committed') return END
     if (this.state === 'committing') return WAIT
-    if (this.#applyFailure !== undefined) throw this.#applyFailure
     assert(this.state === 'active', 'an aborted transaction cannot commit')
     const { store, overlay } = this
     if (overlay.empty) {
@@ -109,12 +107,6 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     }
     this.#propose()
     return this.ended ? END : WAIT
-  }
-
-  /** The error of a direct commit that was applied as empty. */
-  get #applyFailure(): Error | undefined {
-    const parts = this.#preparation?.logged?.parts
-    return parts instanceof UnloggedParts ? parts.failure : undefined
   }
 
   rollback(): void {
@@ -169,8 +161,7 @@ export class StandaloneTransaction extends LocalTransaction<StandaloneStore> imp
     this.state = 'committing'
     this.waitUntil(promise)
     const applied = (): void => {
-      if (this.#applyFailure !== undefined) this.commitTimestamp = 0
-      this.finish(this.#applyFailure === undefined ? 'committed' : 'aborted')
+      this.finish('committed')
       resolve()
     }
     try {

@@ -29,7 +29,7 @@ export function formatKnobs(values: Partial<Knobs>): string {
     .join(',')
 }
 
-/** Returns `defaults`, `general`, `tiny` or `draw:SEED`, with the changes that follow it: `tiny,skipScan=false`. */
+/** Returns `defaults`, `general`, `tiny` or `draw:SEED`, with the changes that follow it: `tiny,indexUnion=false`. */
 export function configuration(text: string): Knobs {
   const [name, ...changes] = text.split(',')
   const named: Record<string, Knobs> = { defaults: defaultKnobs, general: generalKnobs, tiny: tinyKnobs }

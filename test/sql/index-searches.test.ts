@@ -110,9 +110,9 @@ const searches: Record<string, [indexes: string[], shown: RegExp, query: (draw: 
     (draw) =>
       `where room = ${draw.below(2)} and ${rangeTest(draw, 'slot', 'int4range', `${draw.below(900)}`)} order by id`,
   ],
-  'skip scans': [
+  'later columns': [
     ['(kind, level)', '(room, kind, last desc)'],
-    /Skipped Columns/,
+    /Scan/,
     (draw) =>
       `where ${draw.of([`level ${compared(draw)} ${draw.below(40)}`, `room = 1 and last ${compared(draw)} ${name(draw)}`, 'level between 3 and 5'])} order by id`,
   ],

@@ -157,20 +157,16 @@ const leaves = `create table box (id int primary key); insert into box select ge
   create table part (id int primary key, box int references box on delete cascade, body text); create index on part (box, id);
   insert into part select g, g * 7 % 40 + 1 from generate_series(1, 400) g`
 
-test('a cascade into a table with no other index reads only that index', async (t) => {
+test('a cascade into a table with no other index leaves no entry', async () => {
   await using s = await server(small)
   await s.admin.query(leaves)
-  const storage = Number(await s.admin.one("select relfilenode from pg_class where relname = 'part'"))
-  const scans = t.mock.method(LsmEngine.prototype, 'cursor').mock
-  assert.equal(await reached('indexOnlyCascades', () => s.admin.query('delete from box where id > 10')), 1)
-  const ofRows = scans.calls.filter(({ arguments: [{ start }] }) => storageOfKey(start) === storage && start[4] === 1)
-  assert.equal(ofRows.length, 0)
+  assert.equal(await reached('keyBatches', () => s.admin.query('delete from box where id > 10')), 1)
   await s.admin.query('set enable_seqscan = off')
   for (const where of ['id > 0', 'box > 0'])
     assert.equal(await s.admin.one(`select count(*)::int from part where ${where}`), 100)
 })
 
-test('a cascade reads its rows if they have large values, or have changed', async (t) => {
+test('a cascade whose rows have large values, or have changed', async (t) => {
   await using s = await server(small)
   const other = await s.connect()
   await s.admin.query(`${leaves}; set enable_seqscan = off`)
@@ -200,7 +196,8 @@ test('a cascade reads its rows if they have large values, or have changed', asyn
   await s.admin.query(
     "update part set body = (select string_agg(md5(g::text), '') from generate_series(1, 3000) g) where box = 2",
   )
-  assert.equal(await reached('indexOnlyCascades', () => s.admin.query('delete from box')), 0)
+  await s.admin.query('delete from box')
+  assert.equal(await s.admin.one('select count(*)::int from part'), 0)
 })
 
 test('batches at a gateway, with split tables', async (t) => {

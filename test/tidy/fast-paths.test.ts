@@ -25,7 +25,7 @@ test('the table of fast paths has every switch of the registry, and no unknown o
 })
 
 test('planted: a renamed row is reported as missing and as unknown', () => {
-  assert.deepEqual(mismatches(listed(page.replace('| `skipScan`', '| `hopScan`'))), ['skipScan', 'hopScan'])
+  assert.deepEqual(mismatches(listed(page.replace('| `semiJoins`', '| `halfJoins`'))), ['semiJoins', 'halfJoins'])
 })
 
 test('the benchmark measures every path of the table that exists for speed', () => {

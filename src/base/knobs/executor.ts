@@ -4,8 +4,6 @@ import { fastPath, threshold } from './knob.ts'
 export const executorKnobs = {
   /** Consecutive foreign key checks and cascading deletes run as one sorted batch. */
   keyBatches: fastPath(),
-  /** A batch of cascades deletes children from their index entries alone. */
-  indexOnlyCascades: fastPath(),
   /** A writer asks for batches of this many rows even if it checks the clock more often. It yields between rows. */
   minWriteBatchRows: threshold(256, 1, 3),
   /** Fewer rows of COPY are written one by one. */
@@ -71,10 +69,10 @@ export const executorKnobs = {
   maxPlainSortRows: threshold(16, 1, 1e9),
   /** Up to this many rows that tie in a key are ordered by comparisons. */
   maxComparedTies: threshold(6, 1),
+  /** The size of a bucket from which the sorter distributes it again, instead of sorting by insertion. */
+  maxInsertedKeys: threshold(24, 2, 64),
   /** Rows from which a sort of collated text ranks its characters for abbreviated keys. */
   minCollatedKeyRows: threshold(256, 4),
-  /** From this many rows on, keys are sorted by radix passes. */
-  minRadixSortRows: threshold(24, 2, 1e9),
   /** Buffer of a sort that has exceeded work_mem. */
   spilledSortBufferBytes: threshold(1 << 20, 4096),
   /** Rows that a sort handles between two checks of the time slice. */
@@ -193,7 +191,6 @@ export const executorProbes = [
   'collatedKeysAbbreviated',
   'distinctParentChecks',
   'keyBatchAbandoned',
-  'indexOnlyCascades',
   'batchWrites',
   'batchDeclined',
   'keyBatches',
@@ -215,6 +212,5 @@ export const executorProbes = [
   'runtimeFilters',
   'indexOnlyScans',
   'sortedFetch',
-  'lockAssumed',
   'snapshotCatalogRead',
 ] as const

@@ -8,7 +8,6 @@ export const gatewayProbes = [
   'quietSnapshot',
   'relayedRequest',
   'relayedOptimisticCommit',
-  'relayedPinnedRead',
   'transactionLeftWorker',
   'workerReplaced',
 ] as const

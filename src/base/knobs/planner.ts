@@ -24,8 +24,6 @@ export const plannerKnobs = {
   prefixRanges: fastPath(),
   /** A small IN subquery becomes a list of index keys. */
   listLookup: fastPath(),
-  /** An index serves conditions that leave out its leading columns. */
-  skipScan: fastPath(),
   /** Table partitions that cannot match are not read. */
   partitionPruning: fastPath(),
   /** Wide columns are fetched after a sort and its limit, and decoded after a scan's filter. */
@@ -52,8 +50,6 @@ export const plannerKnobs = {
   carriedColumns: fastPath(),
   /** A large INSERT appends rows without a lock for each. */
   bulkInsert: fastPath(),
-  /** `document -> key -> n` decodes one item of a stored array. */
-  jsonItemAccess: fastPath(),
   /** A correlated subquery builds a hash index on its table. */
   automaticIndex: fastPath(),
   /** A SQL function whose body is one expression is compiled as that expression. */
@@ -170,8 +166,6 @@ export const plannerKnobs = {
   replanGrowthFactor: threshold(4, 1),
   /** Table sizes are compared once in so many uses of a plan. */
   planUsesPerSizeCheck: threshold(16, 1),
-  /** With fewer rows under each leading value, reading them all is as fast as seeking. */
-  minSkipScanRowsPerValue: threshold(32, 1),
   /** Entries that a scan in ICU order is expected to sort in memory at once, at most. */
   maxCollatedGroupEntries: threshold(10_000, 2),
   /** Required tokens of one value that an inverted index looks up. */
@@ -200,7 +194,6 @@ export const plannerProbes = [
   'indexUnion',
   'prefixRanges',
   'listLookup',
-  'skipScan',
   'partitionPruning',
   'lateColumns',
   'testedColumnsFirst',
@@ -220,7 +213,6 @@ export const plannerProbes = [
   'rareElementsDropped',
   'carriedColumns',
   'bulkInsert',
-  'jsonItemAccess',
   'automaticIndex',
   'inlinedFunctions',
   'steadyExpressions',

@@ -14,8 +14,6 @@ export const storageKnobs = {
   deadSpans: fastPath(),
   /** A commit that would fill much of a memtable is added to level 0 as SSTables. */
   overlyingLoads: fastPath(),
-  /** On a standalone node, the SSTables of new storages bypass the log. */
-  directCommits: fastPath(),
   /** That share of a memtable. Smaller commits would cause more compactions than the memtable does. */
   minOverlyingShare: threshold(0.5, 0.001),
   /** Point reads of a smaller SSTable bypass the row cache, since its blocks stay in the processor's. */
@@ -175,7 +173,6 @@ export const storageProbes = [
   'rowCacheEvictions',
   'learnedIndex',
   'deadSpans',
-  'directCommits',
   'overlyingLoads',
   'tombstoneScanYielded',
   'workerMerges',

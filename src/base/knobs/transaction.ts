@@ -156,10 +156,6 @@ export const transactionKnobs = {
   lockingReads: fastPath(),
   /** A worker thread reads at a snapshot in shared memory while its node has no undecided write. */
   quietSnapshots: fastPath(),
-  /** A worker thread reads a storage that is final at its snapshot without relaying. */
-  pinnedReads: fastPath(),
-  /** An autocommit statement on a standalone node's worker thread takes its row locks with its commit. */
-  assumedLocks: fastPath(),
   /** Log entries for which a replica remembers the outcome of a transaction. */
   keptOutcomes: threshold(20_000, 2, 50),
   /** How much longer it remembers an abort. */

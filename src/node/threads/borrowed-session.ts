@@ -3,7 +3,7 @@
  * undoes it, and the session goes back there with its open transaction.
  */
 
-import { DbError, END, knobs, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
+import { DbError, END, leaveWorkerNow, type Step, type Timestamp } from '../../base/index.ts'
 import type { Io, ThreadCalls } from '../../io/index.ts'
 import type { SessionImage } from '../../sql/ports/session-image.ts'
 import type { ClientSession } from '../../sql/session/contexts.ts'
@@ -14,7 +14,7 @@ import type { Savepoint } from '../../transaction/index.ts'
 import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import { Draws } from '../../transaction/threads/draws.ts'
 import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
-import type { Assumption, BorrowedTransaction, SessionLink } from '../../transaction/threads/session-link.ts'
+import type { BorrowedTransaction, SessionLink } from '../../transaction/threads/session-link.ts'
 import { SessionSlot } from '../../transaction/threads/session-slot.ts'
 import type { WorkerStore } from '../../transaction/threads/worker-store.ts'
 import type { TransactionImage } from '../../transaction/transaction-image.ts'
@@ -97,10 +97,6 @@ export class BorrowedSession implements SessionLink {
     return this.#tx?.mayLeave !== true
   }
 
-  get mayAssumeLocks(): boolean {
-    return knobs.assumedLocks && !this.#session.block.isExplicit && !this.#output.isStreaming
-  }
-
   get isStreaming(): boolean {
     return this.#output.isStreaming
   }
@@ -166,10 +162,7 @@ export class BorrowedSession implements SessionLink {
   /** Returns the error to report, or undefined if the request leaves. */
   #divert(error: unknown): unknown {
     const tx = this.#tx
-    // With its locks, the statement might have waited and then succeeded.
-    const hasAssumed = tx !== undefined && !tx.ended && tx.hasAssumedLocks
-    const isCertain =
-      error instanceof DbError && (error.code === 'query_canceled' || !(hasAssumed || isDoubtful(error)))
+    const isCertain = error instanceof DbError && (error.code === 'query_canceled' || !isDoubtful(error))
     if (isCertain || (this.#conversation.isCommitting && error !== leaveWorkerNow) || tx?.committing) return error
     if (this.#session.cancelled !== undefined) return this.#session.cancelled
     this.hasLeft = !this.#output.isStreaming
@@ -264,8 +257,8 @@ export class BorrowedSession implements SessionLink {
     this.#output.after(this.#worker.calls.call('unlockTable', this.#id, key, mode))
   }
 
-  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp> {
-    return this.#worker.calls.call('commit', this.#id, image, assumptions)
+  commit(image: TransactionImage): Promise<Timestamp> {
+    return this.#worker.calls.call('commit', this.#id, image)
   }
 
   rollback(): void {

@@ -19,8 +19,6 @@ export interface Lender {
   readonly sessions: WorkerSessions
   /** Returns a recent catalog of a database. */
   catalogAt(serial: number, database: number): Catalog | undefined
-  /** Returns the number of the engine's views that the worker has been sent. */
-  postedViews(): number
 }
 
 export class LentSession {

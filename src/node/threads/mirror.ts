@@ -7,13 +7,11 @@ import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import type { StandaloneTransaction } from '../../transaction/standalone-transaction.ts'
 import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
 import { RelayServer } from '../../transaction/threads/relay-server.ts'
-import type { Assumption } from '../../transaction/threads/session-link.ts'
 import type { WorkerSessions } from '../../transaction/threads/worker-sessions.ts'
 import type { TransactionImage } from '../../transaction/transaction-image.ts'
 
 interface MirrorHost {
   readonly sessions: WorkerSessions
-  postedViews(): number
 }
 
 /** Methods without a comment are those of `SessionLink`. */
@@ -67,7 +65,7 @@ export class Mirror {
   relay(request: RelayRequest): RelayResponse | Promise<RelayResponse> {
     const tx = this.#tx as ClusterTransaction
     probe('relayedRequest')
-    if (this.#server?.tx !== tx) this.#server = new RelayServer(tx, () => this.#host.postedViews())
+    if (this.#server?.tx !== tx) this.#server = new RelayServer(tx)
     return this.#server.serve(request)
   }
 
@@ -88,21 +86,9 @@ export class Mirror {
     owner.remote?.abort(error)
   }
 
-  /** Takes the locks, without waiting, and checks that no key has changed. */
-  #confirm(assumptions: readonly Assumption[]): boolean {
-    const tx = this.#tx as StandaloneTransaction
-    return assumptions.every(([text, mode, at]) => {
-      const key = textKey(text)
-      if (mode >= 0 && tx.lockRow(key, mode, 'skip') !== ROW) return false
-      const newest = at === tx.store.visible && mode >= 0 ? 0 : tx.newest(key)
-      return newest >= 0 && newest <= at
-    })
-  }
-
-  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp> {
+  commit(image: TransactionImage): Promise<Timestamp> {
     const session = this.#session
     return this.#abortOnError(async () => {
-      if (!this.#confirm(assumptions)) return -1
       const tx = this.#tx
       this.handOver(image)
       if (image.writes === undefined) session.block.sequenceRecord = session.sequences.written

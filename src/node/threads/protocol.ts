@@ -10,7 +10,6 @@ import type { SessionIdentity, SessionImage } from '../../sql/ports/session-imag
 import type { EngineView, SharedCache, Span } from '../../storage/index.ts'
 import type { KeyCheck } from '../../transaction/partitions/requests.ts'
 import type { RelayRequest, RelayResponse } from '../../transaction/threads/relay-protocol.ts'
-import type { Assumption } from '../../transaction/threads/session-link.ts'
 import type { TransactionImage } from '../../transaction/transaction-image.ts'
 import type { WorkerStatistics } from './statistics.ts'
 
@@ -86,7 +85,7 @@ export interface OrderingCalls {
   lockRow(connection: number, text: string, mode: number): boolean
   unlockRow(connection: number, text: string): void
   unlockTable(connection: number, key: string, mode: number): void
-  commit(connection: number, image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
+  commit(connection: number, image: TransactionImage): Promise<Timestamp>
   rollback(connection: number): void
   /** In a cluster. See `SessionLink`. */
   relay(connection: number, request: RelayRequest): RelayResponse | Promise<RelayResponse>

@@ -68,7 +68,6 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   database.monitor.slowQueries = new SlowQueryRelay(database, (report) => calls.tell('reportSlow', report))
   parent.updates.onMessage((update: Update) => {
     if ('view' in update) {
-      store.views++
       return reader.install(update.view)
     }
     if ('fragment' in update) {

@@ -15,7 +15,7 @@ import { RemoteSocket } from './remote-socket.ts'
 import { SpreadSession } from './spread-session.ts'
 import { addStatistics } from './statistics.ts'
 
-export interface WorkerOwner extends Omit<Lender, 'calls' | 'postedViews'> {
+export interface WorkerOwner extends Omit<Lender, 'calls'> {
   readonly database: Database
   readonly store: StoreState
   readonly cluster: ClusterSignals | undefined
@@ -42,7 +42,6 @@ export class WorkerThread {
   readonly #thread: Thread
   readonly #owner: WorkerOwner
   #lastId = 0
-  #postedViews = 0
 
   constructor(owner: WorkerOwner, input: WorkerInput) {
     const { database, store } = owner
@@ -84,7 +83,7 @@ export class WorkerThread {
       lockRow: (id, text, mode) => sessionOf(id)?.mirror.lockRow(text, mode) ?? false,
       unlockRow: (id, text) => sessionOf(id)?.mirror.unlockRow(text),
       unlockTable: (id, key, mode) => sessionOf(id)?.unlockTable(key, mode),
-      commit: (id, image, assumptions) => sessionOf(id)!.mirror.commit(image, assumptions),
+      commit: (id, image) => sessionOf(id)!.mirror.commit(image),
       rollback: (id) => sessionOf(id)?.mirror.rollback(),
       relay(id, request) {
         if (request.wantsQuiet) owner.cluster!.searchQuietSnapshot()
@@ -114,7 +113,6 @@ export class WorkerThread {
 
   post(update: Update): void {
     if (this.hasEnded) return
-    if ('view' in update) this.#postedViews++
     this.#thread.updates.post(update)
     this.#owner.sessions.signals.noteUpdate()
   }
@@ -143,7 +141,6 @@ export class WorkerThread {
       calls: this.calls,
       sessions: owner.sessions,
       catalogAt: (...at) => owner.catalogAt(...at),
-      postedViews: () => this.#postedViews,
     }
     const remote = new RemoteSocket(
       id,

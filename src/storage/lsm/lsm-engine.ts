@@ -23,7 +23,6 @@ import {
 } from '../../base/index.ts'
 import { WriteSetReader } from '../../encoding/index.ts'
 import type { Io, PeriodicTask } from '../../io/index.ts'
-import { diskFull } from '../ballast.ts'
 import { ColdStore, ColdStoreError } from '../cold/cold-store.ts'
 import { openDataDirectory, storeDirectory } from '../data-directory.ts'
 import { whenDescriptor } from '../descriptors.ts'
@@ -54,7 +53,6 @@ import { flushMemtable } from './compaction/flush.ts'
 import { ScanFeedback } from './compaction/scan-feedback.ts'
 import { Compactor } from './compactor.ts'
 import { DeadSpans } from './dead-spans.ts'
-import { writeCommit } from './direct-commit.ts'
 import { deepestFree, excise } from './excise.ts'
 import type { Feed } from './feed.ts'
 import { LastWrites } from './last-writes.ts'
@@ -179,7 +177,7 @@ export class LsmEngine implements Engine {
     this.#feedback = new ScanFeedback({
       set,
       compactor: this.#compactor,
-      isOpen: () => !this.#closed && this.commitsDirectly,
+      isOpen: () => !this.#closed && !settings.holdFlush && !settings.ballast?.full,
       onlyMemtable: () => (this.#memtables.length === 1 ? this.#memtables[0] : undefined),
       flush: () => this.#freeze(0),
       compact: () => this.#compacting.runNow(),
@@ -272,36 +270,6 @@ export class LsmEngine implements Engine {
       if (!(await Promise.race([progressed, this.#compacting.idle()]))) break
     }
     await this.unstalled()
-  }
-
-  get commitsDirectly(): boolean {
-    return !this.#settings.holdFlush && !this.#settings.ballast?.full
-  }
-
-  commitDirectly(parts: readonly Uint8Array[], timestamp: Timestamp, { stream, index }: LogPosition): Promise<void> {
-    this.#checkNext(stream, index)
-    const host = { io: this.#io, set: this.#set, settings: this.#settings, arenas: this.#loadArenas }
-    return writeCommit(host, parts, timestamp, async ({ loaded, vacant, overlying }) => {
-      // The position covers all earlier entries. Waiting for free space would block the commits that make some.
-      if (!(await Promise.race([this.#flushAll().then(() => true), this.#diskFilled.promise]))) throw diskFull()
-      const age = this.#set.newFile()
-      this.#lastWrites.noteTables([...loaded, ...overlying])
-      const change = (version: Version): SetChange => {
-        const { removed, added } = excise(metasOf(version), vacant)
-        for (const meta of loaded) added.push({ level: loadLevel, meta })
-        for (const table of overlying) added.push({ level: 0, meta: { ...table, age } })
-        return { removed, added, positions: new Map([[stream, index]]) }
-      }
-      const installed = (): void => {
-        this.#dead.invalidate([...vacant, ...overlying])
-        this.#applied.set(stream, index)
-      }
-      await this.#set.edit(change, installed).catch((error: unknown) => {
-        // Renewing the manifest can fail after the edit is durable.
-        if (this.applied(stream) !== index) throw error
-      })
-      this.#compacting.runNow()
-    })
   }
 
   /** See `LoadHost.install`. */

@@ -142,7 +142,6 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
   /** @param optimistic the reads of the worker's optimistic run, if it commits one */
   override adopt(image: TransactionImage, optimistic?: readonly KeyCheck[]): void {
     super.adopt(image)
-    for (const span of image.reads) this.current.trackSpan(span)
     for (const [text, at] of image.fences!) this.require(textKey(text), at)
     if (optimistic === undefined) return
     this.run.mode = 'optimistic'

@@ -1,6 +1,5 @@
 /** The calls that a transaction on a cluster node's worker thread relays to its mirror. Keys travel as `keyText`. */
 import type { Step, Timestamp } from '../../base/index.ts'
-import type { Span } from '../../storage/index.ts'
 import type { Isolation, LockPolicy } from '../transaction.ts'
 
 export interface RelayedScan {
@@ -43,28 +42,21 @@ export interface RelayRequest {
   readonly needsCertainty: boolean
   /** Set in a dry run: `RunState.assumed`. */
   readonly assumed: boolean | undefined
-  /** The worker's own reads at the snapshot since its last request. */
-  readonly reads: readonly Span[] | undefined
-  /** A storage that the worker would rather read by itself. With `waits`, that is worth a read barrier. */
-  readonly pin: { readonly storage: number; readonly waits: boolean } | undefined
   /** The statement would have used a quiet snapshot. */
   readonly wantsQuiet: boolean
 }
 
 export interface RelayResponse {
-  /** Or the symbol that the call threw. 'pinned' says that the call was not made, because the storage is final. */
-  readonly step: Step | 'deferred' | 'abandoned' | 'rerun' | 'pinned'
+  /** Or the symbol that the call threw. */
+  readonly step: Step | 'deferred' | 'abandoned' | 'rerun'
   /** The snapshot's timestamp, or 0. */
   readonly at: Timestamp
   readonly isCertain: boolean
-  /** The version that was read or locked. For a cursor, `value` has the entries (relayed-cursor.ts). */
+  /** The version that was read or locked. For a cursor, `value` has the entries (relayed-cursor.ts), also with END. */
   readonly timestamp?: Timestamp
   readonly value?: Uint8Array | undefined
   /** The transaction now holds the row's lock. */
   readonly isLocked?: boolean
-  /** With 'pinned': how many views of the engine the worker had been sent, and whether it must report its reads. */
-  readonly views?: number
-  readonly tracksReads?: boolean
   readonly defersClaims: boolean
   /** As in `RunState` and `BatchedAccess`. */
   readonly requests: number

@@ -1,16 +1,19 @@
 /** Makes the calls of a worker's transaction (relayed-transaction.ts) on its mirror, on a cluster node's ordering thread. */
-import { DbError, END, knobs, probe, ROW, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, ROW, type Step, WAIT } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned, deferred, type KeyNeed } from '../batched-access.ts'
 import { textKey } from '../buffer/key-text.ts'
 import type { ClusterTransaction } from '../partitions/cluster-transaction.ts'
-import { isFinalHere } from '../partitions/reads/final-here.ts'
 import { Snapshot } from '../partitions/reads/snapshot.ts'
-import { rerunStatement, storageEnd } from '../transaction.ts'
+import { rerunStatement } from '../transaction.ts'
 import type { RelayedCall, RelayedScan, RelayRequest, RelayResponse } from './relay-protocol.ts'
 import { encodeEntries } from './relayed-cursor.ts'
 
-type Result = Pick<RelayResponse, 'step' | 'timestamp' | 'value' | 'isLocked' | 'views' | 'tracksReads'>
+type Result = Pick<RelayResponse, 'step' | 'timestamp' | 'value' | 'isLocked'>
+
+/** Limit: a cursor's response ends with the batch that reaches this size. */
+const maxResponseBytes = 256 * 1024
 
 const done: Result = { step: ROW }
 const signals = new Map<unknown, Result>([
@@ -26,16 +29,13 @@ const spanOf = ({ start, end }: RelayedScan): Span => ({
 
 export class RelayServer {
   readonly tx: ClusterTransaction
-  readonly #postedViews: () => number
   readonly #snapshots = new Map<number, Snapshot>()
   readonly #cursors = new Map<number, EngineCursor>()
   readonly #lockBatches = new Map<number, (() => void) | undefined>()
   #request = 0
 
-  /** @param postedViews returns the number of the engine's views that the worker has been sent */
-  constructor(tx: ClusterTransaction, postedViews: () => number) {
+  constructor(tx: ClusterTransaction) {
     this.tx = tx
-    this.#postedViews = postedViews
     tx.onEnd(() => this.#closeCursors())
   }
 
@@ -45,9 +45,7 @@ export class RelayServer {
     tx.isolation = request.isolation
     tx.enter(request.statement, this.#snapshotOf(request))
     tx.current.needsCertainty ||= request.needsCertainty
-    for (const span of request.reads ?? []) tx.current.trackSpan(span)
-    const pinned = request.pin && [{ start: storageEnd(request.pin.storage - 1), end: storageEnd(request.pin.storage) }]
-    return this.#attempt(request, pinned) ?? this.#retry(request, pinned)
+    return this.#attempt(request) ?? this.#retry(request)
   }
 
   /** The ordering thread continues the transaction. */
@@ -79,20 +77,20 @@ export class RelayServer {
     return this.#snapshots.get(id)!
   }
 
-  async #retry(request: RelayRequest, pinned: readonly Span[] | undefined): Promise<RelayResponse> {
+  async #retry(request: RelayRequest): Promise<RelayResponse> {
     const { tx } = this
     const { current } = tx
     for (;;) {
       await tx.blocker!.ready()
       if (tx.ended) throw new DbError('query_canceled', 'the transaction has ended')
       tx.enter(request.statement, current)
-      const response = this.#attempt(request, pinned)
+      const response = this.#attempt(request)
       if (response !== undefined) return response
     }
   }
 
   /** Returns undefined for WAIT. */
-  #attempt(request: RelayRequest, pinned: readonly Span[] | undefined): RelayResponse | undefined {
+  #attempt(request: RelayRequest): RelayResponse | undefined {
     const { tx } = this
     const { run } = tx
     let result: Result
@@ -100,7 +98,7 @@ export class RelayServer {
     run.mode = request.assumed === undefined ? 'normal' : 'dry'
     run.assumed = request.assumed === true
     try {
-      result = (pinned && this.#pin(pinned, request.pin!.waits)) ?? this.#call(request.call)
+      result = this.#call(request.call)
     } catch (error) {
       if (!signals.has(error)) throw error
       result = signals.get(error)!
@@ -110,7 +108,7 @@ export class RelayServer {
     }
     if (result.step === WAIT) return undefined
     const { call } = request
-    if (call[0] === 'next' && (result.step === END || result.step === 'pinned')) this.#note(['close', call[1]])
+    if (call[0] === 'next' && result.step === END) this.#note(['close', call[1]])
     const { requests, bytes, assumed } = run
     return {
       ...result,
@@ -122,19 +120,6 @@ export class RelayServer {
       assumed,
       mispredicted: tx.batch.mispredicted,
     }
-  }
-
-  #pin(spans: readonly Span[], waits: boolean): Result | undefined {
-    if (!knobs.pinnedReads) return undefined
-    const { tx } = this
-    const [span] = spans
-    const isHeld = tx.store.host.replicaFor(span.start) !== undefined
-    if (waits && isHeld && tx.passBarrier(spans) === WAIT) return { step: WAIT }
-    if (tx.current.prepare(false) === WAIT) return { step: WAIT }
-    if (!isFinalHere(tx, span) || tx.current.isUnproven) return undefined
-    const tracksReads = tx.isolation === 'serializable' || !tx.current.isCertain
-    probe('relayedPinnedRead')
-    return { step: 'pinned', views: this.#postedViews(), tracksReads }
   }
 
   #call(call: RelayedCall): Result {
@@ -221,8 +206,14 @@ export class RelayServer {
       cursor = tx.cursor(span, latest ? { reverse, latest } : { reverse, program: program && (() => program) })
       this.#cursors.set(id, cursor)
     }
-    const step = cursor.next(limit)
-    if (step === WAIT) return { step: tx.waitUntil(cursor.ready()) }
-    return { step, value: step === ROW ? encodeEntries(cursor.batch) : undefined }
+    const entries = new ByteWriter()
+    let step: Step = ROW
+    for (let count = 0; count < limit && entries.length < maxResponseBytes; count += cursor.batch.count) {
+      if ((step = cursor.next(limit - count)) !== ROW) break
+      encodeEntries(cursor.batch, entries)
+    }
+    if (step === WAIT && entries.length === 0) return { step: tx.waitUntil(cursor.ready()) }
+    // A message would copy the whole buffer behind a view.
+    return { step: step === END ? END : ROW, value: new Uint8Array(entries.copy()) }
   }
 }

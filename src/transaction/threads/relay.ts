@@ -59,9 +59,8 @@ export class Relay {
   /**
    * Returns the response, or undefined for WAIT. Throws what the mirror has thrown.
    * @param name identifies the call when it is repeated
-   * @param storage the storage that it reads at the snapshot, which may be pinned instead
    */
-  ask(name: string, call: RelayedCall, storage?: number): RelayResponse | undefined {
+  ask(name: string, call: RelayedCall): RelayResponse | undefined {
     const { tx, snapshot } = this
     if (this.#inFlight !== undefined) return void tx.waitUntil(this.#inFlight)
     const id = this.#idOf(name)
@@ -69,14 +68,13 @@ export class Relay {
     if (known !== undefined && this.#results.delete(id)) return this.#consume(known)
     if (++this.#calls > maxCalls && !this.#link.isStreaming) throw leaveWorker
     if (this.#snapshots.add(snapshot).size > maxSnapshots) throw leaveWorker
-    const pin = storage === undefined ? undefined : snapshot.pinRequest(storage, call[0] === 'next')
-    const response = this.#link.relay(this.#request(call, pin)).then((one) => this.#receive(one, call, snapshot, pin))
+    const response = this.#link.relay(this.#request(call)).then((one) => this.#receive(one, call, snapshot))
     const settle = (result: Result): void => {
       if (this.#inFlight !== settled) return
       this.#inFlight = undefined
       if ('error' in result) this.#link.interrupt()
-      // The transaction's own lock set answers for a granted lock, and the snapshot for a pinned storage.
-      else if ((call[0] === 'lockRow' && result.isLocked) || (call[0] === 'get' && result.step === 'pinned')) return
+      // The transaction's own lock set answers for a granted lock.
+      else if (call[0] === 'lockRow' && result.isLocked) return
       this.#results.set(id, result)
     }
     const locks = call[0] === 'lockRow' || call[0] === 'getLocked'
@@ -104,10 +102,10 @@ export class Relay {
 
   /** Sends a call that has no result. */
   tell(call: RelayedCall): void {
-    if (!this.tx.ended) this.#link.post(this.#request(call, undefined))
+    if (!this.tx.ended) this.#link.post(this.#request(call))
   }
 
-  #request(call: RelayedCall, pin: RelayRequest['pin']): RelayRequest {
+  #request(call: RelayedCall): RelayRequest {
     const { tx, snapshot } = this
     const { statement, isolation, run } = tx
     tx.isMirrored = true
@@ -124,19 +122,12 @@ export class Relay {
       rerunnable: run.rerunnable,
       needsCertainty: snapshot.needsCertainty,
       assumed,
-      reads: snapshot.takeReads(),
-      pin,
       wantsQuiet,
     }
   }
 
   /** Records the effects of a call, which hold even if nobody comes back for its result. */
-  #receive(
-    response: RelayResponse,
-    call: RelayedCall,
-    snapshot: RelayedSnapshot,
-    pin: RelayRequest['pin'],
-  ): RelayResponse {
+  #receive(response: RelayResponse, call: RelayedCall, snapshot: RelayedSnapshot): RelayResponse {
     const { tx } = this
     if (tx.ended || !this.#snapshots.has(snapshot)) return response
     if (snapshot.at !== response.at) this.#link.slot.snapshot = response.at
@@ -149,10 +140,6 @@ export class Relay {
       for (const id of this.#results.keys()) if (!id.startsWith('next ')) this.#results.delete(id)
       tx.noteLocked(call[1], call[2], response)
     }
-    if (response.step !== 'pinned') return response
-    tx.store.refresh()
-    // A later view may lack a replica that has left.
-    if (tx.store.views === response.views) snapshot.pin(pin!.storage, tx.store.reader.pin(), response.tracksReads!)
     return response
   }
 

@@ -35,14 +35,14 @@ export class RelayedBatch implements BatchedAccess {
   wantRead(key: Uint8Array): boolean {
     const { tx, snapshot } = this.#relay
     const text = tx.text(key)
-    if (snapshot.isPinned(key) || snapshot.rows.get(text) !== undefined || tx.overlay.find(key, tx.statement) >= 0)
+    if (snapshot.isQuiet || snapshot.rows.get(text) !== undefined || tx.overlay.find(key, tx.statement) >= 0)
       return false
     this.#relay.tell(['wantRead', text])
     return (this.#hasWanted = true)
   }
 
   wantScan({ span, reverse = false, limit }: WantedScan): boolean {
-    if (this.#relay.snapshot.isPinned(span.start)) return false
+    if (this.#relay.snapshot.isQuiet) return false
     this.#relay.tell(['wantScan', relayedScan(span, reverse), limit])
     return (this.#hasWanted = true)
   }

@@ -1,11 +1,10 @@
 /**
- * A scan on a cluster node's worker thread. The ordering thread sends it batches until the storage is pinned. From then on
- * it reads the engine.
+ * A scan on a cluster node's worker thread. The ordering thread sends it batches. At a quiet snapshot it reads the engine.
  *
  *   entry   timestamp i64 │ key length │ value length │ key │ value
  */
-import { END, ROW, type Step, storageOfKey, successor, WAIT } from '../../base/index.ts'
-import { ByteReader, ByteWriter } from '../../encoding/index.ts'
+import { END, ROW, type Step, successor, WAIT } from '../../base/index.ts'
+import { ByteReader, type ByteWriter } from '../../encoding/index.ts'
 import {
   type ColumnsRead,
   compareKeys,
@@ -19,8 +18,7 @@ import { batchCapacity, MergedBatch } from '../cursor.ts'
 import type { Relay } from './relay.ts'
 import type { RelayedScan } from './relay-protocol.ts'
 
-export function encodeEntries(batch: EntryBatch): Uint8Array {
-  const out = new ByteWriter()
+export function encodeEntries(batch: EntryBatch, out: ByteWriter): void {
   for (let i = 0; i < batch.count; i++) {
     const { bytes } = batch.slabs[batch.slab[i]]
     out.i64(batch.timestamps[i])
@@ -29,8 +27,6 @@ export function encodeEntries(batch: EntryBatch): Uint8Array {
     out.raw(bytes.subarray(batch.keyStart[i], batch.keyEnd[i]))
     out.raw(bytes.subarray(batch.valueStart[i], batch.valueEnd[i]))
   }
-  // A message would copy the whole buffer behind a view.
-  return new Uint8Array(out.copy())
 }
 
 export function relayedScan({ start, end }: Span, reverse: boolean, latest = false, program?: Uint8Array): RelayedScan {
@@ -72,36 +68,26 @@ export class RelayedCursor implements EngineCursor {
       }
       const rest = this.#rest
       if (rest === undefined) return END
-      // A program's entries may sum up several rows, so their keys do not tell where to continue.
-      const mayPin = !this.#latest && !(this.#hasEntries && this.#program !== undefined)
-      const isAnswered = this.#id !== 0 && relay.peek(`next ${this.#id}`) !== undefined
-      this.#direct = mayPin && !isAnswered ? relay.snapshot.cursor(rest, this.#reverse, relay.tx.fillCache) : undefined
-      if (this.#direct !== undefined) this.#closeRelayed()
-      else {
-        const step = this.#fetch(rest, limit, mayPin)
-        if (step !== undefined) return step
-      }
+      if (!this.#latest && this.#id === 0) this.#direct = relay.snapshot.cursor(rest, this.#reverse, relay.tx.fillCache)
+      if (this.#direct === undefined) return this.#fetch(rest, limit)
     }
   }
 
-  /** Returns undefined at the end, or if the storage may have been pinned instead. */
-  #fetch(rest: Span, limit: number, mayPin: boolean): Step | undefined {
+  #fetch(rest: Span, limit: number): Step {
     const relay = this.#relay
     const scan = this.#hasEntries ? undefined : relayedScan(rest, this.#reverse, this.#latest, this.#program)
     this.#id ||= relay.newCursorId()
-    const pinned = mayPin ? storageOfKey(rest.start) : undefined
-    const response = relay.ask(`next ${this.#id}`, ['next', this.#id, limit, scan], pinned)
+    const response = relay.ask(`next ${this.#id}`, ['next', this.#id, limit, scan])
     if (response === undefined) return WAIT
-    if (response.step !== ROW) {
+    const last = response.value!.length === 0 ? undefined : this.#decode(response.value!)
+    this.#hasEntries = response.step === ROW
+    if (response.step === END) {
       // The ordering thread has closed its cursor.
       this.#id = 0
-      this.#hasEntries = false
-      if (response.step === END) this.#rest = undefined
-      return undefined
+      this.#rest = undefined
+      return last === undefined ? END : ROW
     }
-    const last = this.#decode(response.value!)
-    this.#hasEntries = true
-    this.#rest = this.#reverse ? { start: rest.start, end: last } : { start: successor(last), end: rest.end }
+    this.#rest = this.#reverse ? { start: rest.start, end: last } : { start: successor(last!), end: rest.end }
     return ROW
   }
 

@@ -2,19 +2,9 @@
  * A client's transaction on a cluster node's worker thread. It buffers its own writes. Snapshots, locks and the commit belong to
  * a mirror, a `ClusterTransaction` on the ordering thread, to which it relays its calls (relay.ts, relay-server.ts).
  *
- * Reads need no message at a quiet snapshot, in a pinned storage (both in relayed-snapshot.ts), or in an optimistic run.
+ * Reads need no message at a quiet snapshot (relayed-snapshot.ts), or in an optimistic run.
  */
-import {
-  assert,
-  END,
-  leaveWorker,
-  leaveWorkerNow,
-  ROW,
-  type Step,
-  storageOfKey,
-  type Timestamp,
-  WAIT,
-} from '../../base/index.ts'
+import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { EngineCursor, Span } from '../../storage/index.ts'
 import { abandoned } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
@@ -38,8 +28,6 @@ const versionOf = ({ timestamp = 0, value }: RelayResponse): Version => ({ times
 
 export class RelayedTransaction extends TransactionState<WorkerStore> implements BorrowedTransaction {
   readonly batch: RelayedBatch
-  /** An optimistic run handles its errors itself. */
-  readonly hasAssumedLocks = false
   /** The mirror protects the snapshots from garbage collection. */
   readonly oldestSnapshot = 0
   catalogSerial = 0
@@ -172,7 +160,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
     const text = this.text(key)
     const known = snapshot.rows.get(text)
     if (known !== undefined) return this.give(known)
-    return this.#giveRead(text, this.#relay.ask(`get ${text}`, ['get', text], storageOfKey(key)))
+    return this.#giveRead(text, this.#relay.ask(`get ${text}`, ['get', text]))
   }
 
   #giveRead(text: string, response: RelayResponse | undefined): Step {
@@ -289,8 +277,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
   }
 
   #image(): TransactionImage {
-    const reads = this.isolation === 'read committed' ? undefined : this.#relay.snapshot.takeReads()
-    return { ...this.image(this.snapshot, reads ?? []), fences: [...this.#fences], checkedTables: this.checkedTables }
+    return { ...this.image(this.snapshot, []), fences: [...this.#fences], checkedTables: this.checkedTables }
   }
 
   commit(): Step {
@@ -302,7 +289,7 @@ export class RelayedTransaction extends TransactionState<WorkerStore> implements
       this.finish('committed')
       return END
     }
-    return this.#awaitCommit(this.#link.commit(this.#image(), []))
+    return this.#awaitCommit(this.#link.commit(this.#image()))
   }
 
   cancelCommit({ message }: Error): void {

@@ -8,16 +8,11 @@ import type { Counter, Draws } from './draws.ts'
 import type { RelayRequest, RelayResponse } from './relay-protocol.ts'
 import type { SessionSlot } from './session-slot.ts'
 
-/** A row lock to take, or with mode -1 none, and a timestamp after which the key must not have changed. */
-export type Assumption = readonly [text: string, mode: number, at: Timestamp]
-
 /** A session's requests to the ordering thread. They arrive in order. */
 export interface SessionLink {
   readonly slot: SessionSlot
   /** `WorkerStore.catalogSerial` when the client's request began. */
   readonly catalogSerial: number
-  /** Whether the request is a transaction of its own, and can still be taken back. */
-  readonly mayAssumeLocks: boolean
   /** Whether the client has a part of the response, so that the request can no longer leave the thread. */
   readonly isStreaming: boolean
   readonly draws: Draws
@@ -25,8 +20,7 @@ export interface SessionLink {
   lockRow(text: string, mode: number): Promise<boolean>
   unlockRow(text: string): void
   unlockTable(key: string, mode: number): void
-  /** Resolves to -1, without ending the transaction, if an assumption does not hold. */
-  commit(image: TransactionImage, assumptions: readonly Assumption[]): Promise<Timestamp>
+  commit(image: TransactionImage): Promise<Timestamp>
   rollback(): void
 
   // ---- on a cluster node
@@ -49,8 +43,6 @@ export interface BorrowedTransaction extends Omit<OwnedTransaction, 'store' | 'i
   readonly catalogSerial: number
   /** Whether the current statement may still leave the thread, so that its rows must be held back. */
   readonly mayLeave: boolean
-  /** Whether an error may be due to locks that it has only assumed. */
-  readonly hasAssumedLocks: boolean
   /** A value was taken from a shared counter. It goes back if the statement leaves. */
   noteDraw(counter: Counter, value: number): void
   /** Call after each request of the client. */

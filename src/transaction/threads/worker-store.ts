@@ -23,8 +23,6 @@ export class WorkerStore extends StoreState {
   readonly movedOwners = new WeakSet<LockOwner>()
   /** The number of catalog changes that the ordering thread had installed before this thread's catalog. */
   catalogSerial = 0
-  /** The number of the engine's views that `reader` has installed. */
-  views = 0
   /** In a cluster, by storage: the reads since the last report that the ordering thread has not seen. */
   readonly directReads = new Map<number, number>()
   /** On a cluster node: the views of fragments that are about to start, by their id. */

@@ -1,37 +1,21 @@
 /**
  * A transaction on a standalone node's worker thread, or of a fragment. It buffers its own writes. Its row locks and its commit belong
  * to a mirror transaction on the ordering thread. It never waits for a lock: the statement moves there and waits.
- *
- * A statement that is its own transaction assumes its locks, and takes them with its commit. The commit also checks that the
- * newest versions that the statement has read are still the newest. If either fails, the statement moves.
  */
-import {
-  assert,
-  END,
-  leaveWorker,
-  leaveWorkerNow,
-  probe,
-  ROW,
-  type Step,
-  type Timestamp,
-  WAIT,
-} from '../../base/index.ts'
-import type { Span } from '../../storage/index.ts'
+import { assert, END, leaveWorker, leaveWorkerNow, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import { textKey } from '../buffer/key-text.ts'
 import { LocalTransaction } from '../local-transaction.ts'
 import type { LockOwner } from '../lock-table.ts'
 import { type Isolation, type RowLockPolicy, rowLockNotAvailable } from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
-import type { LatestScan } from '../transaction-state.ts'
 import type { Counter } from './draws.ts'
 import { FastPathLocks } from './fast-path-locks.ts'
 import type { PinnedReads } from './pinned-reads.ts'
-import type { Assumption, BorrowedTransaction, SessionLink } from './session-link.ts'
+import type { BorrowedTransaction, SessionLink } from './session-link.ts'
 import type { WorkerStore } from './worker-store.ts'
 
 /** Each row lock takes a round trip, so a statement with more is faster on the ordering thread. */
 const maxStatementLocks = 16
-const maxAssumedKeys = 1024
 export const maxWriteBytes = 256 * 1024
 
 interface LockRequest {
@@ -44,7 +28,6 @@ interface LockRequest {
 export class WorkerTransaction extends LocalTransaction<WorkerStore> implements BorrowedTransaction {
   catalogSerial = 0
   mayLeave = false
-  readonly #assumptions: Assumption[] = []
   #hasDrawn = false
   #lockRequests = 0
   readonly #link: SessionLink | undefined
@@ -60,10 +43,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     if (this.#link === undefined) return
     this.#link.slot.transactionMicros = this.startMicros
     this.#tableLocks = new FastPathLocks(store, this.#link)
-  }
-
-  get hasAssumedLocks(): boolean {
-    return this.#assumptions.length > 0
   }
 
   get prefersOrderingThread(): boolean {
@@ -119,34 +98,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     this.#link!.draws.note(counter, value)
   }
 
-  #assume(text: string, mode: number): Timestamp {
-    if (this.#assumptions.length === maxAssumedKeys) throw leaveWorker
-    if (this.#assumptions.length === 0) probe('lockAssumed')
-    const at = this.store.visible
-    this.#assumptions.push([text, mode, at])
-    return at
-  }
-
-  /** An assumed lock may guard other keys than its own. */
-  #noteLatestRead(key: Uint8Array): void {
-    if (this.#assumptions.length > 0 && this.rowLocks.modeOf(key) < 0) this.#assume(this.text(key), -1)
-  }
-
-  override getLatest(key: Uint8Array): Step {
-    this.#noteLatestRead(key)
-    return super.getLatest(key)
-  }
-
-  override newest(key: Uint8Array): Timestamp {
-    this.#noteLatestRead(key)
-    return super.newest(key)
-  }
-
-  protected override scanLatest(span: Span, reverse: boolean): LatestScan {
-    if (this.#assumptions.length > 0) throw leaveWorker
-    return super.scanLatest(span, reverse)
-  }
-
   override claimTail(): Step {
     throw leaveWorker
   }
@@ -169,10 +120,6 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
       }
     }
     if (this.rowLocks.modeOf(key) >= mode) return ROW
-    if ((policy === 'wait' || policy === 'new') && this.#link!.mayAssumeLocks) {
-      this.noteRowLock(key, mode, this.#assume(text, mode))
-      return ROW
-    }
     if (++this.#lockRequests > maxStatementLocks) throw leaveWorker
     this.isMirrored = true
     const answered = this.#link!.lockRow(text, mode).then((isGranted) => {
@@ -223,18 +170,13 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
     if (this.state === 'committed') return END
     if (this.state === 'committing') return WAIT
     assert(this.state === 'active', 'an aborted transaction cannot commit')
-    if (!this.isMirrored && !this.#hasDrawn && this.overlay.empty && this.#assumptions.length === 0) {
+    if (!this.isMirrored && !this.#hasDrawn && this.overlay.empty) {
       this.finish('committed')
       return END
     }
     this.state = 'committing'
     this.isMirrored = true
     const committed = (timestamp: Timestamp): void => {
-      if (timestamp < 0) {
-        this.state = 'active'
-        this.#failure = { error: leaveWorkerNow }
-        return
-      }
       this.commitTimestamp = timestamp
       this.finish('committed')
     }
@@ -242,7 +184,7 @@ export class WorkerTransaction extends LocalTransaction<WorkerStore> implements 
       this.#failure = { error }
       this.finish('aborted')
     }
-    return this.waitUntil(this.#link!.commit(this.#image(), this.#assumptions).then(committed, failed))
+    return this.waitUntil(this.#link!.commit(this.#image()).then(committed, failed))
   }
 
   rollback(): void {

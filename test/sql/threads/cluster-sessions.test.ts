@@ -101,15 +101,15 @@ test('the quiet snapshot ends with its read lease', async (t) => {
   mock.restore()
 })
 
-test('other short statements make one call to the ordering thread', async (t) => {
+test('other short statements make one call to the ordering thread, and scans one for each batch', async (t) => {
   pool.sessions.signals.showQuietSnapshot(undefined)
   t.mock.method(pool.cluster!, 'searchQuietSnapshot', () => {})
   const a = await connect(t)
   const table = await accounts(a, 500)
   const calls = (text: string) => callsOf(t, () => a.value(text))
   assert.deepEqual(await calls(`select balance from ${table} where id = 7`), ['get'])
-  assert.deepEqual(await calls(`select sum(balance) from ${table} where id < 400`), ['next'])
-  assert.deepEqual(await calls(`select count(*) from ${table} x join ${table} y on y.id = x.balance`), ['next'])
+  assert.deepEqual(await calls(`select sum(balance) from ${table} where id < 400`), new Array(4).fill('next'))
+  assert.deepEqual(await calls(`select count(*) from ${table} x join ${table} y on y.id = x.balance`), ['next', 'next'])
   assert.deepEqual(await calls(`update ${table} set balance = 1 where id = 7`), ['optimistic'])
   const block = async () => {
     for (const text of ['begin', `update ${table} set balance = 1 where id = 8`, 'commit']) await a.value(text)

@@ -10,7 +10,6 @@ import postgres from 'postgres'
 import { open } from '../../../src/client/index.ts'
 import { nodeIo } from '../../../src/io/node/index.ts'
 import { openClusterDatabase } from '../../../src/node/database.ts'
-import { Mirror } from '../../../src/node/threads/mirror.ts'
 import { rowsEnd, storageEnd } from '../../../src/transaction/index.ts'
 import { PgServer } from '../../../src/wire/index.ts'
 import { freePort } from '../../cluster/process-cluster.ts'
@@ -149,22 +148,6 @@ test('a fragment keeps its rows when their replica leaves the node', async (t) =
   }
   assert.equal(bodies.size, 120)
   assert.ok(first.assigned.splice(0).length > 0)
-})
-
-test('a session does not pin a view that has lost its replica', async (t) => {
-  await admin('create table leaving as select generate_series(1, 10) id')
-  const storage = await storageOf('leaving')
-  const query = await connect(first, t)
-  const { relay } = Mirror.prototype
-  t.after(() => (Mirror.prototype.relay = relay))
-  Mirror.prototype.relay = async function (request) {
-    const response = await relay.call(this, request)
-    if (response.step !== 'pinned') return response
-    Mirror.prototype.relay = relay
-    await move(storageEnd(storage - 1), storageEnd(storage))
-    return response
-  }
-  while (Mirror.prototype.relay !== relay) assert.deepEqual(await query('select sum(id)::int from leaving'), [[55]])
 })
 
 test('a query whose worker dies runs on its gateway', async (t) => {

@@ -15,21 +15,21 @@ const pool = server.opened.workers!
 
 const connect = (t: TestContext) => connectTo(t, server.url, pool)
 
-/** Runs other work just before the next commit of a worker reaches the ordering thread. */
-function beforeNextCommit(work: () => Promise<unknown>): void {
-  const { commit } = Mirror.prototype
-  Mirror.prototype.commit = async function (...given) {
-    Mirror.prototype.commit = commit
+/** Runs other work just before the next lock request of a worker reaches the ordering thread. */
+function beforeNextLock(work: () => Promise<unknown>): void {
+  const { lockRow } = Mirror.prototype
+  Mirror.prototype.lockRow = async function (...given) {
+    Mirror.prototype.lockRow = lockRow
     await work()
-    return commit.apply(this, given)
+    return lockRow.apply(this, given)
   }
 }
 
-test('a statement that assumed its locks runs again if its row has changed or is held', async (t) => {
+test('a statement on a worker sees the change that precedes its lock, and waits for a held row', async (t) => {
   const [a, b] = [await connect(t), await connect(t)]
   const table = await accounts(a)
   const add = (amount: number) => `update ${table} set balance = balance + ${amount} where id = $1 returning balance`
-  beforeNextCommit(() => b.value(add(10), 1))
+  beforeNextLock(() => b.value(add(10), 1))
   assert.equal(await a.value(add(1), 1), 111)
   await b.value('begin')
   await b.value(add(500), 2)
@@ -39,22 +39,17 @@ test('a statement that assumed its locks runs again if its row has changed or is
   await assert.rejects(a.value(add(-700), 2), { code: '23514' })
 })
 
-test('assumed locks keep unique and foreign keys', async (t) => {
+test('the locks of a worker keep unique and foreign keys', async (t) => {
   const [a, b] = [await connect(t), await connect(t)]
   await a.value('create table parent (id int primary key, name text unique)')
   await a.value('create table child (id int primary key, parent int references parent)')
   await a.value("insert into parent values (1, 'a'), (2, 'b')")
-  await b.value("set lock_timeout = '10s'")
-  beforeNextCommit(() => b.value("insert into parent values (4, 'c')"))
+  beforeNextLock(() => b.value("insert into parent values (4, 'c')"))
   await assert.rejects(a.value("insert into parent values (3, 'c')"), { code: '23505' })
-  beforeNextCommit(() => b.value('delete from parent where id = 1'))
+  beforeNextLock(() => b.value('delete from parent where id = 1'))
   await assert.rejects(a.value('insert into child values (1, 1)'), { code: '23503' })
-  // The child does not change its parent's row, so only a real lock keeps it out.
-  const { commit } = Mirror.prototype
-  beforeNextCommit(() => b.value('insert into child values (2, 2)'))
-  await a.value('delete from parent where id = 2').catch(() => {})
-  Mirror.prototype.commit = commit
-  assert.equal(await a.value('select count(*)::int from child where parent not in (select id from parent)'), 0)
+  beforeNextLock(() => b.value('insert into child values (2, 2)'))
+  await assert.rejects(a.value('delete from parent where id = 2'), { code: '23503' })
 })
 
 test('workers draw from sequences and row ids without gaps or repeats', async (t) => {

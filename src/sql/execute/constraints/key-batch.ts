@@ -3,7 +3,7 @@
  *
  *   parents must exist       lock them, then read them
  *   no child may remain      read the children's index
- *   children are deleted     read their index, sort their keys, lock them, then delete them, reading them if need be
+ *   children are deleted     read their index, sort their keys, lock them, then delete them
  *
  * A batch neither waits for a row lock nor raises a violation. If it would have to, it leaves all its checks to foreign-keys.ts,
  * which runs them in order. Only rows without triggers are deleted here, and their own checks are queued in that order too.
@@ -24,7 +24,6 @@ import { childIndex } from '../scan/child-scan.ts'
 import { MergeLookup } from '../scan/merge-lookup.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
 import { keyAs, lockRelated, type Reference, statementTriggers, tableWith, type WriterOf } from './foreign-keys.ts'
-import { deleteByIndex, isIndexOnly } from './index-only-cascade.ts'
 import { SortedCascade } from './sorted-cascade.ts'
 
 /** Describes a check that a batch may run. */
@@ -51,8 +50,6 @@ interface Target {
   readonly index: IndexAccess
   readonly columns: readonly number[]
   readonly writer?: RowWriter
-  /** Receives the children's index entries, if they may be deleted without reading their rows. */
-  readonly entries?: ExternalSorter
 }
 
 const noValue = new Uint8Array(0)
@@ -131,17 +128,11 @@ export class KeyBatch {
     for (const { group, target, rows } of toLock) {
       const { check } = group
       if (check.kind === 'parent') isDone &&= yield* this.#allExist(rows)
-      else if (yield* this.#deleteByIndex(rows, target)) continue
       else if (!(yield* cascade.delete(rows, target.writer!, check))) isDone = false
     }
     yield* cascade.queueChecks()
     if (isDone) for (const group of groups) this.#countScans(group)
     return isDone
-  }
-
-  *#deleteByIndex(rows: ExternalSorter, { table, entries }: Target): Writing<boolean> {
-    if (entries === undefined) return false
-    return yield* deleteByIndex(this.#x, table.descriptor.storage, rows, yield* this.#finish(entries))
   }
 
   /** Leaves out the keys that a NULL exempts. */
@@ -193,8 +184,7 @@ export class KeyBatch {
     if (index === undefined || table.tableLayout !== undefined) return undefined
     if (writer !== undefined && (!writer.deletesInAnyOrder || statementTriggers(x, check, writerOf))) return undefined
     session.relyOn(child.oid)
-    const entries = writer !== undefined && isIndexOnly(x, writer, index) ? this.#newSorter() : undefined
-    return { table, index, columns: constraint.columns, writer, entries }
+    return { table, index, columns: constraint.columns, writer }
   }
 
   #newSorter(): ExternalSorter {
@@ -241,7 +231,7 @@ export class KeyBatch {
    * Returns the children's row keys. Each is tagged with its check's position, and its value is its u32 rank in the index.
    * Undefined if there is a child that must not be there.
    */
-  *#findChildren(keys: ExternalSorter, { table, index, writer, entries }: Target): Writing<ExternalSorter | undefined> {
+  *#findChildren(keys: ExternalSorter, { table, index, writer }: Target): Writing<ExternalSorter | undefined> {
     const x = this.#x
     const rows = this.#newSorter()
     if (keys.count === 0) return rows
@@ -253,18 +243,13 @@ export class KeyBatch {
       for (let step: Step; (step = lookup.next(x)) !== END;) {
         if (step !== ROW) {
           yield step
-          const backlog = rows.backlog ?? entries?.backlog
+          const backlog = rows.backlog
           if (backlog !== undefined) yield* awaited(x, backlog)
           continue
         }
         if (writer === undefined || rows.count >= most) return undefined
         const { batch, at } = lookup
         const slab = batch.slabs[batch.slab[at]]
-        if (entries !== undefined && index !== table.primary) {
-          key.reset()
-          key.words(slab, batch.keyStart[at], batch.keyEnd[at])
-          entries.addWords(key.slab, key.length, slab, 0, 0)
-        }
         key.reset()
         key.u32(table.descriptor.storage)
         if (index === table.primary) key.words(slab, batch.keyStart[at] + 4, batch.keyEnd[at])

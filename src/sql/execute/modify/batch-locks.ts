@@ -2,7 +2,7 @@
  * The locks and lookups of the batch writer (batch-writer.ts). None of them waits: a row whose lock needs a request is declined, and
  * the row writer waits for the response. That request brings the locks of the batch's later rows too.
  */
-import { END, knobs, ROW, type Step, since, storageOfKey, thread } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, since, storageOfKey } from '../../../base/index.ts'
 import { type DryRun, forNoKeyUpdate, type KeyNeed, type Prefetcher } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { mayHaveLargeValues } from '../large-values.ts'
@@ -73,9 +73,7 @@ export function claims({ tx }: Execution, key: Uint8Array): boolean {
 export function lockCurrent({ tx }: Execution, key: Uint8Array, mode: number): boolean | undefined {
   const { overlay, lockCount, snapshot } = tx
   const storage = storageOfKey(key)
-  // A standalone node's worker never waits, and assumes only the locks that the statement cannot do without.
-  const policy = thread.isWorker && !tx.isRemote() ? 'wait' : 'skip'
-  if (mayHaveLargeValues(tx, key) || tx.lockRow(key, mode, policy) !== ROW) return undefined
+  if (mayHaveLargeValues(tx, key) || tx.lockRow(key, mode, 'skip') !== ROW) return undefined
   const at = tx.store.isLatest(snapshot, storage) ? snapshot : tx.newest(key)
   const statement = overlay.writtenBy(key)
   if (at >= 0 && at <= snapshot && statement < tx.statement)

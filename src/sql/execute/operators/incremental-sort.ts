@@ -43,8 +43,6 @@ type Work = Generator<void, void, void>
 export const sortBytesPerRow = 24
 /** Limit: the buckets of one pass, whose counters fit the first-level cache. */
 const maxBuckets = 2048
-/** Limit: an insertion sort takes quadratic time. */
-const maxInsertedKeys = 32
 /** Limit: nested passes, after which comparisons take over. */
 const maxDepth = 32
 
@@ -186,9 +184,8 @@ export class KeySort {
   *#sortDoubles(from: number, to: number, depth: number): Work {
     const rows = this.#rows
     const keys = this.#keys
-    const few = Math.min(knobs.minRadixSortRows, maxInsertedKeys)
+    const few = knobs.maxInsertedKeys
     if (to - from < few) return insertKeys(keys, rows, from, to)
-    if (to - from < knobs.minRadixSortRows) return yield* this.#mergeDoubles(from, to)
     const stride = 4 * knobs.sortKeysPerClockCheck
     const buckets = this.#startBuckets(depth, to - from)
     for (let at = from; at < to; at += stride) {

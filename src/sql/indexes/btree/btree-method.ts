@@ -7,7 +7,6 @@ import { boxOid, geographyOid, geometryOid, hstoreOid, pointOid } from '../../ty
 import type { Type } from '../../types/type.ts'
 import { btreePath } from './btree-path.ts'
 import { operatorPaths } from './operator-path.ts'
-import { skipPath } from './skip-path.ts'
 
 const isOrdered = (type: Type): boolean => type.oid === hstoreOid || type.ordered
 
@@ -54,8 +53,6 @@ export const btreeMethod: IndexMethod = {
     },
   ],
   paths(index, request) {
-    return [btreePath(index, request), skipPath(index, request), ...operatorPaths(index, request)].filter(
-      (path) => path !== undefined,
-    )
+    return [btreePath(index, request), ...operatorPaths(index, request)].filter((path) => path !== undefined)
   },
 }

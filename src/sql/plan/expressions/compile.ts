@@ -55,7 +55,6 @@ import { buildBoolean, buildCase, buildCoalesce, buildNot, buildNullTest } from 
 import { isFixed, isImmutable } from './constant-folding.ts'
 import type { Source } from './generate.ts'
 import { inlinedCall } from './inline.ts'
-import { jsonItem } from './json-item.ts'
 import { compileRoutine } from './routine.ts'
 import { noteSettingChanges } from './setting-changes.ts'
 import { hasSteadyParts, isSteady, oncePerExecution } from './steady.ts'
@@ -480,8 +479,6 @@ export function buildCall(scope: PlanScope, expr: Func, sub: Build, c: Collector
   const { context } = scope.builder
   const row = functionRow(context, expr.func)
   if (row === undefined) throw new DbError('undefined_function', `function with OID ${expr.func} does not exist`)
-  const item = jsonItem(scope, row, expr, sub)
-  if (item !== undefined) return item
   const args = expr.args.map(sub)
   const inlined = inlinedCall(scope, expr, args, (body, e) => build(body, e, c))
   if (inlined !== undefined) return inlined

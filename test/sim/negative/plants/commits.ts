@@ -11,14 +11,6 @@ export const commitPlants: readonly Plant[] = [
     guards: /no flush divides/,
   },
   {
-    name: 'direct-commit-skips-flush',
-    breaks: "A direct commit's position covers earlier entries that are only in a memtable.",
-    edits: [{ file: 'storage/lsm/lsm-engine.ts', find: 'this.#flushAll().then(() => true)', replace: 'true' }],
-    wishes: {},
-    test: 'test/sim/transactions/direct-commits.test.ts',
-    guards: /a crash at any/,
-  },
-  {
     name: 'load-drops-unwritten-table',
     breaks: 'The keys of an SSTable that could not be written are dropped.',
     edits: [

@@ -1,7 +1,7 @@
-/** A standalone node writes the entries of an index build once, as SSTables that bypass the log. */
+/** An index build on a standalone node is atomic across crashes and a full disk. */
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { type Knobs, probeCounts, setKnobs } from '../../../src/base/index.ts'
+import { setKnobs } from '../../../src/base/index.ts'
 import { SimWorld } from '../../../src/testing/sim-world.ts'
 import { openSimulated } from '../backup/standalone.ts'
 
@@ -10,8 +10,8 @@ const schema = `create table item (id int primary key, code text); create table 
   insert into item select i, md5(i::text) from generate_series(1, ${rows}) i`
 const build = 'create index by_code on item (code)'
 
-async function standalone(t: TestContext, knobs: Partial<Knobs> = {}) {
-  setKnobs({ largeCommitBytes: 8192, ...knobs })
+async function standalone(t: TestContext) {
+  setKnobs({ largeCommitBytes: 8192 })
   t.after(() => setKnobs())
   const world = new SimWorld(process.env.SEED ?? 1)
   const disk = world.disk()
@@ -30,7 +30,6 @@ async function standalone(t: TestContext, knobs: Partial<Knobs> = {}) {
   const column = (text: string) => world.run(() => node.column(text))
   assert.equal(await run(schema), 'ok')
   await run('checkpoint')
-  probeCounts.clear()
   return {
     world,
     disk,
@@ -52,19 +51,6 @@ async function standalone(t: TestContext, knobs: Partial<Knobs> = {}) {
   }
 }
 
-for (const directCommits of [true, false])
-  test(`a build writes its entries ${directCommits ? 'once' : 'twice without direct commits'}`, async (t) => {
-    const { run, disk, indexedRows } = await standalone(t, { directCommits })
-    const written = { tables: 0, other: 0 }
-    disk.onOperation = ({ kind, path, length }) =>
-      void (kind === 'write' && (written[path.endsWith('.table') ? 'tables' : 'other'] += length))
-    await run(build)
-    await run('checkpoint')
-    assert.ok(written.tables > 32 * rows && written.tables < 80 * rows, JSON.stringify(written))
-    assert.equal(written.other < written.tables / 4, directCommits, JSON.stringify(written))
-    assert.equal(await indexedRows(), rows)
-  })
-
 test('a crash at any disk operation leaves the whole index or none, and every acknowledged commit', async (t) => {
   const { run, column, disk, crash, indexedRows } = await standalone(t)
   let lost = 0
@@ -81,23 +67,18 @@ test('a crash at any disk operation leaves the whole index or none, and every ac
     assert.deepEqual(await column('select count(*)::int from note'), [step])
     if (found === undefined) lost++
   }
-  assert.ok(lost > 0 && probeCounts.has('directCommits'))
+  assert.ok(lost > 0)
 })
 
-test('a build whose SSTables find no space fails, and later commits go on', async (t) => {
+test('a build whose SSTables find no space commits through the memtable, and later commits go on', async (t) => {
   const { run, column, disk, crash, indexedRows } = await standalone(t)
-  const files = () => disk.paths().filter((path) => path.endsWith('.table'))
-  const before = files()
   disk.onOperation = ({ kind, path }) => (kind === 'write' && path.endsWith('.table') ? 'disk_full' : undefined)
-  assert.equal(await run(`insert into note values (1); ${build}`), '53100')
+  assert.equal(await run(`insert into note values (1); ${build}`), 'ok')
   disk.onOperation = undefined
-  assert.deepEqual(files(), before)
-  assert.equal(await indexedRows(), undefined)
+  assert.equal(await indexedRows(), rows)
   assert.equal(await run('insert into note values (2)'), 'ok')
   await crash()
-  assert.deepEqual([await indexedRows(), await column('table note')], [undefined, [2]])
-  await run(build)
-  assert.equal(await indexedRows(), rows)
+  assert.deepEqual([await indexedRows(), await column('table note')], [rows, [1, 2]])
 })
 
 test('two open builds on one table commit together, beside other commits, and survive a crash', async (t) => {
@@ -109,7 +90,6 @@ test('two open builds on one table commit together, beside other commits, and su
     await first.query('insert into note values (1)')
     await Promise.all([first.commit(), second.commit(), db().query('insert into note values (2)')])
   })
-  assert.equal(probeCounts.get('directCommits'), 2)
   await crash()
   assert.equal(await indexedRows(), rows)
   assert.deepEqual(await column("select count(*)::int from item where reverse(code) > ''"), [rows])

@@ -22,6 +22,14 @@ const schema = `
   create function changing() returns setof t language sql as 'select * from t';
   create function endless(int) returns setof int language sql stable as 'select 1';
   create or replace function endless(int) returns setof int language sql stable as 'select * from endless($1 - 1) where $1 > 0';
+  create function near(int, int) returns bool language sql as 'select $1 between $2 - 1 and $2 + 1';
+  create function unset(int) returns bool language sql strict as 'select $1 is null or $1 = 3';
+  create function twice(int) returns int language sql immutable strict as 'select $1 * 2';
+  create function zeroed(int) returns int language sql immutable strict as 'select coalesce($1, 0)';
+  create function loud(text) returns text language sql immutable as 'select upper($1)'; create index on u (loud(code));
+  create function odd(int) returns bool language sql as 'select true';
+  create or replace function odd(int) returns bool language sql as 'select case when $1 > 0 then not odd($1 - 1) else false end';
+  create function lucky(int) returns bool language sql stable as 'select $1 > 3 + random()';
   analyze`
 
 let ours: Awaited<ReturnType<typeof lattice>>
@@ -43,6 +51,7 @@ function textOf(sql: string, isNormalized: boolean): string {
     const context = session.bindContext(sql, new ParameterTypes([]))
     const query = bindSelectNode(context, undefined, parse(sql)[0].node, true)
     const builder = session.planBuilder(context)
+    builder.runsWhole = true
     builder.functionBodies = lockList(query, context.names.catalog, context).functionBodies
     const scope = new PlanScope(builder, query, undefined)
     const { query: shown } = isNormalized ? normalize(scope) : scope
@@ -67,6 +76,17 @@ const rules: Record<string, readonly (readonly [before: string, after: string | 
     where('not ((a, b) < (3, 2))', '(a, b) >= (3, 2)'),
     where('not (a <> all (select c from u))', 'a in (select c from u)'),
     where('not (row(a, b) is null)'),
+  ],
+  inlineCall: [
+    where('near(a, 5)', 'a >= (5 - 1) and a <= (5 + 1)'),
+    where('unset(b)', 'b is not null and (b is null or b = 3)'),
+    where('twice(twice(a)) = 8 or id = 1', 'a * 2 * 2 = 8 or id = 1'),
+    where('zeroed(b) = 0', 'b is not null and coalesce(b, 0) = 0'),
+    where('not unset(b)'),
+    where("loud(name) = 'N7'"),
+    where('odd(b)'),
+    where('lucky(b)'),
+    where('near(a, (select 5))'),
   ],
   dropTruthTest: [
     where('(a = 1) is true and coalesce(b = 2, false)', 'a = 1 and b = 2'),

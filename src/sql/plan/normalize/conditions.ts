@@ -20,9 +20,11 @@ import { type PlanScope, refersOut } from '../scope.ts'
 import { dropDecidedBranches } from './branches.ts'
 import { equatedSides } from './operands.ts'
 import { type Rule, rewrite } from './rule.ts'
+import { inlineCall } from './scalar-functions.ts'
 
 export const conditionRules: readonly Rule<Expr>[] = [
   pushNot,
+  inlineCall,
   dropTruthTest,
   allToAny,
   valuesToList,

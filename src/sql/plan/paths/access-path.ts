@@ -26,7 +26,6 @@ import { type Condition, type Rel, readsAround } from '../joins/rel.ts'
 import { remoteWork } from '../remote-program.ts'
 import type { PlanScope } from '../scope.ts'
 import { exclusionPaths } from './exclusion-path.ts'
-import { withInlinedConditions } from './inlined-conditions.ts'
 import { intersectionPath, type KeyPath } from './intersection-path.ts'
 import { atLeast, boundsOf, equal, implied } from './key-bounds.ts'
 import { replacedScan } from './replaced-path.ts'
@@ -140,8 +139,7 @@ function wholeTablePaths(
   })
   const request = { rel, access, conditions: usable, total, rows, order }
   scanObservers.get(scope.builder.context)?.(request)
-  const implying = withInlinedConditions(usable)
-  out.push(...indexPaths(implying === usable ? request : { ...request, conditions: implying }))
+  out.push(...indexPaths(request))
   const intersection = intersectionPath(request, out)
   if (intersection !== undefined) out.push(intersection)
   if (out.length > 1 && (isPageAfterKey(rel, access, usable) || isKeyLookup(rel, access, usable))) out.shift()

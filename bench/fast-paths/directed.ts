@@ -2,7 +2,6 @@
 import type { Case } from '../apps/cases.ts'
 
 const statements: Record<string, Case['sql']> = {
-  'function as a condition': "select id from customer where normal(email) = 'buyer77@example.org'",
   'two weak indexes': 'select sum(id) from parcel where depot = 7 and route = 11',
   'page of UNION ALL': 'select id from purchase union all select id from customer order by id limit 10',
   'largest key': 'select max(id) from purchase',
@@ -24,22 +23,18 @@ const statements: Record<string, Case['sql']> = {
   'GIN build': 'begin; create index on parcel using gin ((array[depot, route])); rollback',
   'cascading DELETE': 'begin; delete from bin; rollback',
   'UPDATE of all rows': 'update piece set weight = weight + 1',
-  'INSERT of many rows': (i) =>
-    `insert into ledger select n, n from generate_series(${i * 20_000}, ${i * 20_000 + 19_999}) n`,
 }
 
 export const directed: Case[] = [
   {
     name: 'create directed tables',
     untimed: true,
-    sql: `create function normal(text) returns text language sql immutable as 'select lower($1)';
-      create table parcel (id int primary key, depot int, route int, weight int, label text);
+    sql: `create table parcel (id int primary key, depot int, route int, weight int, label text);
       insert into parcel select n, n % 97, n % 101, hashint4(n) % 100000, md5(n::text) from generate_series(1, 100000) n;
       create index on parcel (depot); create index on parcel (route); analyze parcel;
       create table bin (id int primary key); insert into bin select generate_series(0, 9999);
       create table piece (id int primary key, bin int references bin on delete cascade, weight int);
       insert into piece select n, n * 7919 % 10000, 0 from generate_series(1, 250000) n; create index on piece (bin);
-      create table ledger (id int primary key, amount int);
       create table task (id int primary key); insert into task select generate_series(1, 50000)`,
   },
   { name: 'drain the queue', untimed: true, sql: 'delete from task where id < 50000' },

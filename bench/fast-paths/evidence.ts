@@ -30,7 +30,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         listLookup: 'Prisma, relation filter',
         prefixRanges: 'prefix by a parameter',
         semiJoins: 'customers without purchases',
-        inlinedConditions: 'function as a condition (directed)',
         indexIntersection: 'two weak indexes (directed)',
         limitPushdown: 'page of UNION ALL (directed)',
         minMaxByIndex: 'largest key (directed)',
@@ -45,7 +44,6 @@ export const timed: readonly (readonly [Shape, Timed])[] = [
         postingLists: 'GIN build (directed)',
         keyBatches: 'cascading DELETE (directed)',
         overlyingLoads: 'UPDATE of all rows (directed)',
-        bulkInsert: 'INSERT of many rows (directed)',
       },
       clinic: {
         steadyExpressions: 'count under row security',

@@ -14,8 +14,6 @@ export const plannerKnobs = {
   referenceGuards: fastPath(),
   /** A smaller partition of a reference table has a copy on every node of its regions. */
   copiedReferenceBytes: threshold(16 * 1024 * 1024, 1024),
-  /** Index conditions are derived from the bodies of SQL functions. */
-  inlinedConditions: fastPath(),
   /** AND intersects the row keys of several indexes. */
   indexIntersection: fastPath(),
   /** OR reads each alternative by its own index. */
@@ -48,8 +46,6 @@ export const plannerKnobs = {
   cardinalityFeedback: fastPath(),
   /** UPDATE and DELETE do not load the large values that they leave unread. */
   carriedColumns: fastPath(),
-  /** A large INSERT appends rows without a lock for each. */
-  bulkInsert: fastPath(),
   /** A correlated subquery builds a hash index on its table. */
   automaticIndex: fastPath(),
   /** A SQL function whose body is one expression is compiled as that expression. */
@@ -80,8 +76,6 @@ export const plannerKnobs = {
   minBatchedRows: threshold(10_000, 0),
   /** Estimated rows of a subquery that becomes an in-memory list of index keys. */
   maxLookupListItems: threshold(10_000, 2),
-  /** Index conditions that are derived from the bodies of SQL functions. */
-  maxInlinedConditions: threshold(16, 2),
   /** With this many plans, a statement gets another only if none returns the right rows. The oldest then goes. */
   maxPlansPerStatement: threshold(16, 1, 2),
   /** With this many partitions for each thread, whole ones make even shares. */
@@ -189,7 +183,6 @@ export const plannerProbes = [
   'remoteQueries',
   'referenceGuards',
   'referenceTableCopied',
-  'inlinedConditions',
   'indexIntersection',
   'indexUnion',
   'prefixRanges',
@@ -212,7 +205,6 @@ export const plannerProbes = [
   'estimatesByValue',
   'rareElementsDropped',
   'carriedColumns',
-  'bulkInsert',
   'automaticIndex',
   'inlinedFunctions',
   'steadyExpressions',

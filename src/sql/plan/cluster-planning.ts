@@ -57,12 +57,13 @@ export function unbatchedCost(conditions: readonly { scope: PlanScope; expr: Exp
 
 const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|clock_timestamp|timeofday)$/
 
-/** Whether the expression takes the next value of a sequence, or makes a random UUID. */
-export function generatesUniqueValues(scope: PlanScope, expr: Expr): boolean {
+/** Whether the expression takes the next value of a sequence, or makes a UUID. False outside a cluster. */
+export function generatesUniqueValues(scope: PlanScope, expr: Expr, mustAscend = false): boolean {
   const { clustered, context } = scope.builder
   if (!clustered || expr.kind !== 'func') return clustered && expr.kind === 'nextval'
-  if (expr.form === 'cast' || expr.form === 'implicit') return generatesUniqueValues(scope, expr.args[0])
-  return /^(nextval|gen_random_uuid|uuid_generate_v4|uuidv[47])$/.test(functionRow(context, expr.func)?.name ?? '')
+  if (expr.form === 'cast' || expr.form === 'implicit') return generatesUniqueValues(scope, expr.args[0], mustAscend)
+  const name = functionRow(context, expr.func)?.name ?? ''
+  return /^(nextval|uuidv7)$/.test(name) || (!mustAscend && /^(gen_random_uuid|uuid_generate_v4|uuidv4)$/.test(name))
 }
 
 /** Guards a call of a volatile function. */

@@ -49,6 +49,19 @@ test('each kind of write takes a round trip for a full batch, and hardly any row
   for (const mock of written) assert.ok(mock.callCount() < 30, `${mock.callCount()} single rows`)
 })
 
+test('generated values are inserted in batches, each drawn once, also below the last key', async (t) => {
+  const [cluster, db] = await start(t)
+  await db.query('create table s (id serial primary key, ref uuid default gen_random_uuid(), n int)')
+  const insert = 'insert into s (n) select id from t'
+  const { mock } = t.mock.method(RowWriter.prototype, 'put')
+  const trips = await countTrips(cluster, () => db.query(insert))
+  assert.ok(trips <= 25 && mock.callCount() <= 1, `${trips} round trips, ${mock.callCount()} single rows`)
+  await db.query('insert into s values (1000000, null, 0)')
+  await db.query(insert)
+  const drawn = 'select array[max(id), count(distinct ref)::int, sum((id - n) % 5000)::int] from s where n > 0'
+  assert.deepEqual(await one(db, drawn), [2 * rows, 2 * rows, 0])
+})
+
 test('rows that the batch writer declines or never sees are prefetched too', async (t) => {
   const [cluster, db] = await start(t)
   await using tx = await db.begin()

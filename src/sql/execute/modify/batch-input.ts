@@ -91,7 +91,10 @@ export class BatchInput {
     this.#plan = plan
     this.#batchRows = batchRows
     this.#modify = modify
-    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, (y, row) => modify.dryRun(this.#load(y, row)), readsTables)
+    // A dry run would compute late columns (late-columns.ts) a second time.
+    const hasLate = options.expressions?.some((one) => one !== undefined && one.term === undefined) === true
+    const dryRun = (y: Execution, row: number) => (hasLate ? undefined : modify.dryRun(this.#load(y, row)))
+    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, dryRun, readsTables)
   }
 
   /** Moves to the next row. */

@@ -60,6 +60,8 @@ export interface ModifyOptions extends Partial<VersionRegisters> {
   readonly rowRegisters: readonly number[]
   /** The registers that RETURNING reads. */
   readonly returned?: ReadonlySet<number> | undefined
+  /** The `values` of an INSERT or UPDATE, for a batch. */
+  readonly expressions?: readonly (Expression | undefined)[] | undefined
   /** Whether the statement calls a function that may change what its other expressions read. */
   readonly hasEffects?: () => boolean
   /** Needed from the input. */
@@ -85,8 +87,6 @@ export interface WriteOptions extends ModifyOptions {
   readonly tableoid: number | undefined
   /** Register for the row's key, likewise. */
   readonly rowKey: number | undefined
-  /** The `values` of an INSERT or UPDATE, for a batch. */
-  readonly expressions?: readonly (Expression | undefined)[] | undefined
 }
 
 /** What EXPLAIN shows of a change. */
@@ -445,8 +445,8 @@ export interface InsertOptions extends WriteOptions {
   readonly conflictDecoder?: RowDecoder | undefined
   /** What policies ask of a row that a plain INSERT replaces, and of its successor. */
   readonly replacing?: Pick<ConflictAction, 'found' | 'policies'> | undefined
-  /** Many rows are expected: as long as they come behind all others of the table, they need neither locks nor look-ups. */
-  readonly bulk: boolean
+  /** In a cluster: the columns that a sequence or a UUID function fills. Those of the key ascend, so their rows need no lock. */
+  readonly drawn?: readonly number[]
   /** See `RowWriter.insert`. */
   readonly hasGeneratedKey?: boolean
 }
@@ -477,7 +477,7 @@ export class Insert extends Write<InsertOptions> {
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { writer, expressions = [], conflict, replacing, bulk, policies } = this.options
+    const { writer, expressions = [], conflict, replacing, policies } = this.options
     if (!this.computesAhead('insert') || replacing !== undefined) return undefined
     if (conflict?.update && !this.computesAhead('update', [...(conflict.found ?? []), ...(conflict.policies ?? [])]))
       return undefined
@@ -486,7 +486,11 @@ export class Insert extends Write<InsertOptions> {
     const late = given.filter((n) => expressions[n - 1]!.term === undefined)
     const early = given.filter((n) => !late.includes(n))
     if (late.length > 0 && !this.#mayComeLate(x, late)) return undefined
-    const insertion = { mayAppend: bulk && conflict === undefined, observer: this.observer(x, 'insert'), late }
+    const insertion = {
+      mayAppend: writer.appendable && conflict === undefined,
+      observer: this.observer(x, 'insert'),
+      late,
+    }
     const prepare = conflict === undefined ? batchInsertion(x, writer, insertion) : batchUpsert(x, this, insertion)
     if (prepare === undefined) return undefined
     const filled = [...early, ...late].map((n) => registers[n - 1])
@@ -507,27 +511,27 @@ export class Insert extends Write<InsertOptions> {
     }
   }
 
-  /** Whether the batch needs these columns only to write a row. Remote locks are requested ahead, and so need all keys. */
+  /** Whether the batch needs these columns only to write a row. In a cluster, no row may need a request of its own. */
   #mayComeLate(x: Execution, columns: readonly number[]): boolean {
-    const { writer, rowRegisters, policies = [] } = this.options
+    const { writer, rowRegisters, policies = [], drawn = [], conflict, returning } = this.options
+    const appends = writer.appendable && conflict === undefined && columns.every((n) => drawn.includes(n))
+    if (x.tx.isRemote() && (!appends || returning?.some(({ suspends }) => suspends))) return false
     const ahead = [...computedAhead(writer), ...policies.map(({ test }) => test)]
     const late = columns.flatMap((n) => [writer.options.registers[n - 1], rowRegisters[n - 1]])
-    return !x.tx.isRemote() && !ahead.some(({ uses }) => late.some((register) => uses.has(register)))
+    return !ahead.some(({ uses }) => late.some((register) => uses.has(register)))
   }
 
   /** @param computed the values of the statement's expressions, if a batch has computed them */
   *write(x: Execution, computed?: Value[]): Writing<boolean> {
-    const { writer, conflict, triggers, policies, bulk } = this.options
+    const { writer, conflict, triggers, policies } = this.options
     let values: Value[] | undefined = computed ?? (yield* evaluate(x, this.options.values))
     if (triggers !== undefined) values = yield* triggers.row(x, 'before', 'insert', undefined, values)
     if (values === undefined) return false
     yield* policies ? this.completeUnder(policies, x, values) : writer.completing(x, values)
     const key = writer.keyOf(x, values)
     if (this.options.replacing !== undefined) yield* this.#replace(x, values, key)
-    else if (conflict === undefined) {
-      while (bulk && writer.claimTail(x) === WAIT) yield WAIT
-      if (!bulk || !writer.append(x, values, key)) yield* writer.insert(x, values, key, this.options.hasGeneratedKey)
-    } else {
+    else if (conflict === undefined) yield* writer.insert(x, values, key, this.options.hasGeneratedKey)
+    else {
       const there = yield* writer.findConflict(x, values, key, conflict.indexes, conflict.update)
       if (there !== undefined) {
         if (conflict.update) return yield* this.#resolve(x, values, there)

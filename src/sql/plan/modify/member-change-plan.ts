@@ -118,10 +118,7 @@ export function memberChange(
   })
   const inserts = (moves ? tables : []).map(
     ({ table, options }) =>
-      [
-        table.oid,
-        new Insert(input, { ...options, values: given.values, conflict: undefined, bulk: false, moves }),
-      ] as const,
+      [table.oid, new Insert(input, { ...options, values: given.values, conflict: undefined, moves })] as const,
   )
   return new MemberChange(input, {
     table: descriptor,

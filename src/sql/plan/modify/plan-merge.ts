@@ -143,14 +143,14 @@ export function planMerge(scope: PlanScope, modify: Modify, access: TableAccess)
       return { ...change(table), rowRegisters: row, columns: ownColumns(numbers, columns) }
     }
     const insertInto: InsertInto = (table, cells) =>
-      new Insert(from.operator, { ...into(table), values: cells, conflict: undefined, bulk: false })
+      new Insert(from.operator, { ...into(table), values: cells, conflict: undefined })
     const given = new Map(clause.columns.map((c, i) => [c, expressions[i]]))
     const insert = (): MergeAction['writer'] => {
       const row = descriptor.columns.map((c) => given.get(c.number) ?? compileDefault(scope, access, c.number))
       const values = row.map((one) => one?.eval)
       return partitioned
         ? partitionInsert(scope, access, from.operator, { values, uses, returning: undefined, insertInto })
-        : new Insert(from.operator, { ...into(access), values, expressions: row, conflict: undefined, bulk: false })
+        : new Insert(from.operator, { ...into(access), values, expressions: row, conflict: undefined })
     }
     const operator = (): MergeAction['writer'] => {
       if (command === 'nothing') return undefined

@@ -1,12 +1,13 @@
 /** INSERT, UPDATE and DELETE: the rows to write as a plan, and the writer of the target table. */
 
-import { DbError, getOrInsert, knobs, probe, storageOfKey } from '../../../base/index.ts'
+import { DbError, getOrInsert, knobs, storageOfKey } from '../../../base/index.ts'
 import { rowExclusive } from '../../../transaction/index.ts'
 import { coerce } from '../../bind/coerce.ts'
 import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
 import { conjuncts, rowKey, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
+import { liveNumbers } from '../../catalog/column-order.ts'
 import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isNotNull, rejectsNull } from '../../catalog/not-null.ts'
@@ -307,9 +308,10 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const mayRunAhead = (): boolean =>
     isInputVolatile ? !builder.isOrderVisible() : !hasEffects() && !builder.hasLockingClause
   const isLong = from.rows >= knobs.minBulkInsertRows
-  const isBulk = knobs.bulkInsert && isLong
-  if (isBulk) probe('bulkInsert')
   const hasGeneratedKey = access.keyColumns.some((column) => generatesUniqueValues(scope, sourceOf(column)))
+  const drawn = liveNumbers(access.descriptor.columns).filter(
+    (n) => isLong && row[n - 1]?.volatile && generatesUniqueValues(scope, sourceOf(n), access.keyColumns.includes(n)),
+  )
   const insertInto: InsertInto = (table, given) => {
     const writer = makeWriter(scope, modify.target, table)
     return new Insert(input, {
@@ -334,7 +336,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,
-      bulk: isBulk && writer.appendable && table === access,
+      drawn,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })
   }

@@ -79,6 +79,11 @@ export interface OwnedTransaction extends Transaction {
   require(key: Uint8Array, at: Timestamp, instead?: Timestamp): void
   /** The keys of its table locks. */
   readonly lockedTables: readonly string[]
+  /**
+   * For a statement that has waited and is planned again, perhaps for other tables. Releases the `lockedTables` from a position
+   * on, unless the statement still needs them all.
+   */
+  unlockOutdated(from: number, needed: readonly { readonly key: string }[]): void
   /** The modes in which it has locked a table, as a bit set. */
   modesOn(table: number): number
   /** A cluster's commit calls it until it returns END. It may lock tables. */

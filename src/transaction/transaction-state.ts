@@ -418,6 +418,12 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
     while (this.#tableLocks.length > kept) this.releaseTable(this.#tableLocks.pop()!, this.#tableModes.pop()!)
   }
 
+  unlockOutdated(from: number, needed: readonly { readonly key: string }[]): void {
+    if (from === this.#tableLocks.length) return
+    const keys = new Set(needed.map(({ key }) => key))
+    if (this.#tableLocks.slice(from).some((table) => !keys.has(table))) this.#releaseTables(from)
+  }
+
   modesOn(table: number): number {
     return this.store.tables.modesOf(this.owner, String(table))
   }

@@ -178,3 +178,28 @@ for (const nodes of [1, 3]) {
     ])
   })
 }
+
+for (const nodes of [1, 3])
+  for (const [how, statement, isWarm] of [
+    ['a new statement', 'insert into entry values (1)', false],
+    ['a cached plan', 'insert into entry values (1)', true],
+    ['a SQL function', 'select add()', true],
+    ['a PL/pgSQL block', 'do $$ begin insert into entry values (1); end $$', false],
+  ] as const)
+    test(`${how} that waits while its table is swapped keeps no lock on the old one, on ${nodes} nodes`, async () => {
+      await using cluster = await simCluster({ nodes, seed: 1 })
+      const [migrator, writer] = [cluster.connect(1), cluster.connect(nodes)]
+      await migrator.script(`create table entry (n int); create table next (n int);
+        create function add() returns void language sql as 'insert into entry values (1)'`)
+      await using waiting = await writer.begin()
+      if (isWarm) await waiting.script(`savepoint warm; ${statement}; rollback to warm`)
+      await using migration = await migrator.begin()
+      await migration.script('alter table entry rename to former; alter table next rename to entry')
+      const inserted = waiting.query(statement)
+      await cluster.advance('100ms')
+      await migration.commit()
+      await inserted
+      await migrator.script('begin; lock table former nowait; drop table former; commit')
+      await waiting.commit()
+      assert.deepEqual((await migrator.query('table entry')).rows, [{ n: 1 }])
+    })

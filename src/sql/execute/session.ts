@@ -106,7 +106,7 @@ export interface ExecutionSession extends SystemSession, Participating {
     readonly isDump: boolean
   }
   readonly block: {
-    readonly tx: Pick<OwnedTransaction, 'id' | 'onEnd'> | undefined
+    readonly tx: Pick<OwnedTransaction, 'id' | 'onEnd' | 'lockedTables' | 'unlockOutdated'> | undefined
     sequenceRecord: Promise<void> | undefined
   }
   readonly owner: LockOwner

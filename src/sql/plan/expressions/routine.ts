@@ -127,11 +127,13 @@ class Body {
   *prepare(x: Execution, args: readonly Value[]): Generator<Step, void, void> {
     const { session, tx } = x
     let locks = this.#locks
+    const earlier = session.block.tx?.lockedTables.length ?? 0
     for (let isLocked = this.isReady(x); !isLocked; isLocked = this.#catalog === session.catalog) {
       if (this.#catalog !== session.catalog) this.#variants = []
       const isFull = this.#variants.length >= knobs.maxPlansPerStatement
       this.statements = this.#variants.find(fitsSettings) ?? (isFull ? this.statements : this.#plan(session.catalog))
       locks = this.statements.flatMap((s) => locksFor(session, tx, s, args))
+      session.block.tx?.unlockOutdated(earlier, locks)
       for (const { key, mode } of locks)
         while (tx.lockTable(key, mode) === WAIT) {
           session.blocker = tx.blocker

@@ -21,13 +21,15 @@ export function* lockedPlan(
   make: () => Plan,
   values?: readonly Value[],
 ): Generator<Step, Plan, void> {
-  for (;;) {
+  for (let earlier: number | undefined; ;) {
     const plan = make()
     const tx = session.transaction()
     requireWritable(session, plan)
     requirePresentPolicies(session, plan)
     let waited = false
     const locks = values === undefined ? plan.locks : locksFor(session, tx, plan, values)
+    const { tx: owned } = session.block
+    owned!.unlockOutdated((earlier ??= owned!.lockedTables.length), locks)
     if (awaitsRebuild(session, plan, locks)) {
       yield WAIT
       continue

@@ -32,6 +32,8 @@ export abstract class PlannedPortal {
   #isProvisional = false
   #lock = 0
   #waited = false
+  /** The number of the transaction's table locks before this statement's. */
+  #earlierLocks = -1
 
   constructor(
     session: QuerySession,
@@ -124,6 +126,8 @@ export abstract class PlannedPortal {
     const tx = session.block.open()
     requireWritable(session, this.plan!)
     const locks = (this.locks ??= locksFor(session, tx, this.plan!, this.values))
+    if (this.#earlierLocks < 0) this.#earlierLocks = tx.lockedTables.length
+    else if (this.#lock === 0 && !this.#waited) tx.unlockOutdated(this.#earlierLocks, locks)
     if (this.#lock === 0 && awaitsRebuild(session, this.plan!, locks)) {
       this.#waited = true
       return WAIT

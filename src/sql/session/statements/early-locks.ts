@@ -59,8 +59,11 @@ export class EarlyLocks {
         yield* awaited(session, sync.renew())
       const locks = locksOf(session, text) ?? []
       // The portal waits for that job, which these locks would block.
-      if (rebuildWait(session, locks) === undefined)
-        for (const { key, mode } of locks) yield* lockTable(session, Number(key), mode)
+      if (locks.length === 0 || rebuildWait(session, locks) !== undefined) return
+      const { catalog } = session
+      const earlier = session.block.tx?.lockedTables.length ?? 0
+      for (const { key, mode } of locks) yield* lockTable(session, Number(key), mode)
+      if (session.catalog !== catalog) session.block.tx!.unlockOutdated(earlier, locksOf(session, text) ?? [])
     } finally {
       timer?.cancel()
       this.#taking = undefined

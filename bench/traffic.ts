@@ -2,7 +2,7 @@
  * The latency of a web application's requests beside long work, at an eighth of PostgreSQL's capacity.
  *
  *   npm run bench -- --only neighbours -- [--only tracker,invoicing,cpu,heap,memory] [--systems standalone,three-nodes] [--beside REGEXP]
- *                             [--rounds 3] [--seconds 3] [--warm 12] [--without KNOB] [--stalls] [--seed 1]
+ *                             [--rounds 3] [--seconds 3] [--warm 12] [--without KNOB] [--stalls] [--seed 1] [--budget 512]
  */
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -138,4 +138,5 @@ for (const name of parts.filter((part) => part in applications)) {
 }
 if (parts.includes('cpu')) for (const name of Object.keys(applications)) await compareMainThreads(name)
 if (parts.includes('heap')) await connectionHeap(report, scratch.path)
-if (parts.includes('memory')) await memoryMix(report, scratch.path, options.number('seed', 1), 10 * seconds, chosen)
+if (parts.includes('memory'))
+  await memoryMix(report, scratch.path, options.number('seed', 1), 10 * seconds, chosen, options.number('budget', 512))

@@ -58,8 +58,9 @@ export async function memoryMix(
   seed: number,
   seconds: number,
   only: RegExp,
+  budgetMiB: number,
 ): Promise<void> {
-  await using system = await startSystem('standalone', ['--memory', '512MiB'])
+  await using system = await startSystem('standalone', ['--memory', `${budgetMiB}MiB`])
   const [admin, watcher, ...pool] = await times(102, () => connect(system.url))
   await createSmallTables(admin)
   await admin.query(`create table article (id int primary key, body text); create table mail (id int primary key, seen bool, body text);
@@ -131,7 +132,7 @@ export async function memoryMix(
   report.row({
     row: 'Peak resident memory of the mix',
     ours: system.peakMiB(),
-    peer: 512,
+    peer: budgetMiB,
     peerName: '`--memory`',
     unit: 'MiB',
     higherIsBetter: false,

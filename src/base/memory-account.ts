@@ -46,3 +46,12 @@ export interface Reservations {
   charge(bytes: number): void
   release(bytes: number): void
 }
+
+/** A buffer of this size asks for memory before it is allocated. */
+export const largeAllocationBytes = 1024 * 1024
+
+/** Throws out_of_memory unless so many bytes may be allocated for a moment. */
+export function requireMemory(memory: Reservations, bytes: number): void {
+  memory.reserve(bytes)
+  memory.release(bytes)
+}

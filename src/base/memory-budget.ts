@@ -2,13 +2,13 @@
 import { DbError } from './error.ts'
 
 const mib = 1024 * 1024
-export const minMemoryBytes = 512 * mib
+export const minMemoryBytes = 256 * mib
 /** Memtables that are written, wait for a flush or are being flushed, and the buffers of flushes, compactions and loads. */
 export const arenasPerBudget = 8
 
 export interface MemoryBudget {
   readonly total: number
-  /** Whether the user chose the total. Only then does a transaction fail for exceeding it. */
+  /** Whether the user or a container's limit set the total. Only then is it a limit on resident memory. */
   readonly isExplicit: boolean
   /** Decoded blocks, and the indexes and filters of SSTables. */
   readonly cache: number
@@ -22,7 +22,7 @@ export interface MemoryBudget {
   readonly sessions: number
   /** The plan cache, within `runtime`. */
   readonly plans: number
-  /** Code, worker threads, sessions and garbage. */
+  /** Code, worker threads, sessions, fixed tables and garbage. */
   readonly runtime: number
 }
 
@@ -36,12 +36,13 @@ export function divideMemory(total: number, isExplicit: boolean, cache?: number)
       hint: `The minimum is ${minMemoryBytes / mib} MiB for each store.`,
     })
   const bytes = Math.max(minMemoryBytes, Math.floor(total))
-  const memtable = Math.min(32, Math.floor(bytes / 64 / mib)) * mib
-  const transactions = Math.floor(Math.min(bytes / 8, 1024 * mib))
-  const queries = Math.floor(bytes / 16)
-  const runtime = Math.floor(256 * mib + bytes / 8)
-  const rest = bytes - arenasPerBudget * memtable - transactions - queries - runtime
-  const sessions = Math.floor(queries + (cache ?? rest) / 2 + 80 * mib)
+  const runtime = Math.floor(Math.min(256 * mib + bytes / 8, 96 * mib + (7 * bytes) / 16))
+  const forData = bytes - runtime
+  const memtable = Math.max(2, Math.floor(Math.min(32 * mib, bytes / 64, forData / 40) / mib)) * mib
+  const transactions = Math.floor(Math.min(1024 * mib, bytes / 8, forData / 3))
+  const queries = Math.floor(Math.min(bytes / 16, forData / 6))
+  const rest = forData - arenasPerBudget * memtable - transactions - queries
+  const sessions = Math.floor(queries + (cache ?? rest) / 2 + Math.min(80 * mib, forData / 2))
   return {
     total: bytes,
     sessions,

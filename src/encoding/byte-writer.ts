@@ -2,7 +2,7 @@
  * A growable byte buffer to append to: protocol messages, row tuples, keys, write sets. Big-endian, as PostgreSQL's
  * protocol and our keys are. One instance is reused for many values; `bytes` is a view, `copy` a copy.
  */
-import { putU32 } from '../base/index.ts'
+import { largeAllocationBytes, putU32 } from '../base/index.ts'
 
 const { copy } = Buffer.prototype
 
@@ -42,6 +42,8 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Arra
 export class ByteWriter {
   buffer: Buffer
   length = 0
+  /** Called with the needed size before the buffer becomes large or grows further. It may throw. */
+  admit: ((bytes: number) => void) | undefined
   #slab: Words | undefined
 
   constructor(capacity = 256) {
@@ -54,6 +56,10 @@ export class ByteWriter {
     if (need <= this.buffer.length) return
     let capacity = this.buffer.length * 2
     while (capacity < need) capacity *= 2
+    if (need > largeAllocationBytes && this.admit !== undefined) {
+      this.admit(need)
+      capacity = Math.ceil(1.25 * need)
+    }
     const grown = Buffer.allocUnsafeSlow(capacity)
     this.buffer.copy(grown, 0, 0, this.length)
     this.buffer = grown
@@ -176,7 +182,7 @@ export class ByteWriter {
   /** UTF-8 of a string, without length or terminator. Returns the number of bytes. */
   utf8(text: string): number {
     const count = text.length
-    this.reserve(count * 3)
+    this.reserve(3 * count > largeAllocationBytes ? Buffer.byteLength(text) : 3 * count)
     const b = this.buffer
     let at = this.length
     if (count <= 32) {

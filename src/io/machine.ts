@@ -14,6 +14,8 @@ export interface ProcessMemory {
   readonly residentBytes: number
   /** The memory of the container, or else of the machine. */
   readonly memoryLimitBytes: number
+  /** Whether that is a container's limit. */
+  readonly isContained?: boolean
   readonly heapBytes: number
 }
 
@@ -38,8 +40,8 @@ export interface Machine {
   /** Cheap enough to call every few milliseconds. The sizes are this thread's, with their garbage. */
   footprint(): { readonly heapBytes: number; readonly bufferBytes: number }
   residentBytes(): number
-  /** The part of the heap's bytes that is in the young generation, whose size is fixed. */
-  youngBytes?(): number
+  /** Collects this thread's young garbage and returns free pages to the system, in milliseconds. Returns the resident bytes. */
+  releaseMemory(): number
   /** The idle time of all the machine's cores since it started. */
   idleMicros(): number
   /** Whether the main thread's requests wait for a core. Cheap enough to call in every turn. */

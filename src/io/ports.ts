@@ -110,6 +110,8 @@ export interface Timer {
 export interface CpuJob<I, O> {
   readonly module: string
   readonly name: string
+  /** Whether the worker ends before the job returns. That frees memory which no collection frees, such as WebAssembly's. */
+  readonly endsWorker?: boolean
   /** Never called in production; carries the types and serves the simulation. */
   readonly run: (input: I, pause: Pause) => O
 }

@@ -2,56 +2,77 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryGuard } from './memory-guard.ts'
 
-/** Checks a process with a budget of 1,000 bytes once. */
-function check({ garbage = 0, live = 0, resident = 0, young = 0, noteExcess = (_bytes) => {}, isExplicit = true }) {
+/** A process with a budget of 1,200 bytes, so its high mark is 1,100 and its low mark 1,000. */
+function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExplicit = true }) {
   const events: string[] = []
+  let evicted = 0
   const session = (name: string, used: number) => ({
     task: { usedMicros: 1, isLong: true },
     memory: { used },
     cancel: () => events.push(`${name} failed`),
   })
-  const collectGarbage = () => {
-    events.push('collected')
-    garbage = 0
-  }
-  new MemoryGuard({
+  const residentBytes = () => other + live + garbage + young + cache + evicted
+  const guard = new MemoryGuard({
     io: {
       clock: { monotonicMicros: () => 1e6 },
       tasks: { heapBytes: 1e6 },
       machine: {
-        footprint: () => ({ heapBytes: live + garbage, bufferBytes: 0 }),
-        residentBytes: () => resident,
-        youngBytes: () => young,
+        footprint: () => ({ heapBytes: live + garbage + young, bufferBytes: cache + evicted }),
+        residentBytes,
+        releaseMemory() {
+          young = 0
+          return residentBytes()
+        },
       },
-      threads: { collectGarbage },
+      threads: {
+        collectGarbage() {
+          events.push('collected')
+          garbage = evicted = 0
+        },
+      },
     },
-    store: { budget: { isExplicit, total: 1000 } },
+    store: { budget: { isExplicit, total: 1200 } },
     sessions: new Set([session('small', 10), session('large', 300)]),
-    memory: { exhausted() {}, noteExcess },
+    memory: {
+      exhausted() {},
+      noteExcess(bytes: number) {
+        evicted = Math.max(0, Math.min(cache, bytes))
+        cache -= evicted
+        if (evicted > 0) events.push(`evicted ${evicted}`)
+      },
+    },
     plans: { shrinkTo() {} },
-  }).check()
+  })
+  return { guard, events }
+}
+
+function check(process: Parameters<typeof guarded>[0]): string {
+  const { guard, events } = guarded(process)
+  guard.check()
   return events.join(', ')
 }
 
-test('a process tolerates less garbage the further it is over its budget', () => {
-  for (const [resident, garbage, expected] of [
-    [850, 400, ''],
-    [950, 90, ''],
-    [950, 110, 'collected'],
-    [1100, 30, ''],
-    [1100, 40, 'collected'],
-  ])
-    assert.equal(check({ resident, garbage }), expected, `${garbage} of ${resident}`)
-  assert.equal(check({ resident: 5000, garbage: 400, isExplicit: false }), '')
+test('a process collects its whole heap before it reaches its budget, unless young garbage is enough', () => {
+  assert.equal(check({ other: 690, garbage: 400 }), '')
+  assert.equal(check({ other: 710, garbage: 400 }), 'collected')
+  assert.equal(check({ other: 710, garbage: 200, young: 200 }), '')
+  assert.equal(check({ other: 5000, garbage: 400, isExplicit: false }), '')
 })
 
-test('young garbage forces no collection, and an excess shrinks the cache', (t) => {
-  const noteExcess = t.mock.fn()
-  assert.equal(check({ resident: 1100, garbage: 60, young: 32, noteExcess }), '')
-  assert.deepEqual(noteExcess.mock.calls[0].arguments, [150])
+test('the cache gives up the bytes by which a collection misses the low mark', () => {
+  assert.equal(check({ other: 700, cache: 380, garbage: 50 }), 'collected, evicted 80')
 })
 
-test('the largest statement fails only if live objects take half of the budget', () => {
-  assert.equal(check({ resident: 1100, live: 490, garbage: 200 }), 'collected')
-  assert.equal(check({ resident: 1100, live: 510, garbage: 200 }), 'collected, large failed')
+test('a large allocation displaces garbage and the cache, or else is refused', () => {
+  const { guard, events } = guarded({ other: 700, cache: 200, garbage: 100 })
+  assert.equal(guard.makeRoom(100), true)
+  assert.deepEqual(events, [])
+  assert.equal(guard.makeRoom(400), true)
+  assert.deepEqual(events, ['collected', 'evicted 200', 'collected'])
+  assert.equal(guard.makeRoom(500), false)
+})
+
+test('the largest statement fails if live objects take half of the budget', () => {
+  assert.equal(check({ other: 400, live: 590, garbage: 200 }), 'collected')
+  assert.equal(check({ other: 400, live: 610, garbage: 200 }), 'collected, large failed')
 })

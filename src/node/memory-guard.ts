@@ -1,58 +1,92 @@
 /**
- * Checks the process's real memory, because accounts see neither garbage nor every allocation. Near the budget it collects
- * garbage and shrinks the cache. If live objects are still too many, it fails the statement that most likely holds them.
+ * Keeps the process's resident memory within its budget, because accounts see neither garbage nor every allocation.
+ *
+ *   budget        ─ headroom for what is allocated between two checks
+ *   high mark     ─ above it the guard collects garbage. If that is not enough, operators spill and large reservations fail
+ *   low mark      ─ the cache shrinks until a collection ends here, so that the next one is not due at once
  */
 import { knobs, probe } from '../base/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
+import type { ResidentGuard } from '../sql/session/memory/node-memory.ts'
 
-const periodMicros = 10_000
+const periodMicros = 4_000
+/** A process that stays above the high mark without growing collects this often. */
+const retryMicros = 2_000_000
 
-export class MemoryGuard {
+export class MemoryGuard implements ResidentGuard {
   readonly #database: Database
-  #checkedAt = 0
-  /** The least heap and buffer bytes since the last forced collection. */
-  #baseline = 0
+  readonly #total: number
+  readonly #headroom: number
+  #checkedAt = Number.NEGATIVE_INFINITY
+  #collectedAt = Number.NEGATIVE_INFINITY
+  /** The least heap bytes since the last forced collection. */
+  #leastHeap = 0
+  /** The least resident bytes since then. */
+  #leastResident = 0
   /** At the last reading: the resident bytes beyond this thread's heap and buffers. */
   #otherBytes = 0
   #readAt = Number.NEGATIVE_INFINITY
 
   /** The database's `io` must have a machine and threads. */
   constructor(database: Database) {
+    const { budget } = database.store
     this.#database = database
+    this.#total = budget?.isExplicit ? budget.total : Number.POSITIVE_INFINITY
+    this.#headroom = this.#total * knobs.memoryHeadroomShare
+    if (budget?.isExplicit) database.memory.guard = this
   }
 
   readonly check = (): void => {
-    const { io, store } = this.#database
+    const { io } = this.#database
     const now = io.clock.monotonicMicros()
     if (now - this.#checkedAt < periodMicros) return
     this.#checkedAt = now
-    const total = store.budget?.isExplicit ? store.budget.total : Number.POSITIVE_INFINITY
-    const heapLimit = 0.7 * io.tasks.heapBytes
     const { heapBytes, bufferBytes } = io.machine!.footprint()
-    const growth = heapBytes + bufferBytes - this.#baseline
-    if (growth < 0) this.#baseline += growth
-    // The further the process is over its budget, the less garbage it tolerates.
-    const resident =
-      growth > total * knobs.overBudgetGarbageShare ? this.#residentBytes(now, heapBytes + bufferBytes, total) : 0
-    const garbage = resident > 0.9 * total ? growth - (io.machine!.youngBytes?.() ?? 0) : 0
-    const isOverBudget =
-      garbage > total * (resident > 1.08 * total ? knobs.overBudgetGarbageShare : knobs.nearBudgetGarbageShare)
-    if (resident > 0) this.#database.memory.noteExcess(resident - 0.95 * total)
-    if (!isOverBudget && !(heapBytes > heapLimit && growth > heapLimit / 10)) return
-    probe('collectionForced')
-    io.threads!.collectGarbage()
-    const live = io.machine!.footprint()
-    this.#baseline = live.heapBytes + live.bufferBytes
-    if (live.heapBytes > Math.min(heapLimit, total / 2)) this.#failLargest(live.heapBytes)
+    const heapLimit = 0.7 * io.tasks.heapBytes
+    this.#leastHeap = Math.min(this.#leastHeap, heapBytes)
+    if (heapBytes > heapLimit && heapBytes - this.#leastHeap > heapLimit / 10) this.#collect()
+    if (this.#total === Number.POSITIVE_INFINITY) return
+    // A reading costs a system call, so a process that is well within its budget mostly estimates it.
+    if (this.#otherBytes + heapBytes + bufferBytes < 0.7 * this.#total && now - this.#readAt < 10 * periodMicros) return
+    const resident = io.machine!.residentBytes()
+    this.#otherBytes = resident - heapBytes - bufferBytes
+    this.#readAt = now
+    this.#leastResident = Math.min(this.#leastResident, resident)
+    const isDue = resident - this.#leastResident > this.#headroom / 4 || now - this.#collectedAt > retryMicros
+    if (resident <= this.#total - this.#headroom) this.#relax(resident)
+    else if (isDue) this.#reclaim(0)
   }
 
-  /** Reading it costs a system call, so a process that is well within its budget mostly estimates it. */
-  #residentBytes(now: number, ownBytes: number, total: number): number {
-    if (this.#otherBytes + ownBytes > 0.8 * total || now - this.#readAt > 10 * periodMicros) {
-      this.#otherBytes = this.#database.io.machine!.residentBytes() - ownBytes
-      this.#readAt = now
-    }
-    return this.#otherBytes + ownBytes
+  makeRoom(bytes: number): boolean {
+    const fits = (resident: number): boolean => resident + bytes <= this.#total - this.#headroom / 2
+    // The second collection frees the blocks that the first has evicted.
+    return fits(this.#database.io.machine!.residentBytes()) || fits(this.#reclaim(bytes)) || fits(this.#reclaim(bytes))
+  }
+
+  /** Lets the cache grow back, slowly enough for the readings to follow. */
+  #relax(resident: number): void {
+    this.#database.memory.noteExcess(Math.min(0, resident - (this.#total - 2 * this.#headroom)) / 256)
+  }
+
+  /** Frees memory for so many more bytes. Returns the resident bytes. */
+  #reclaim(bytes: number): number {
+    const { io, memory } = this.#database
+    const lowMark = this.#total - 2 * this.#headroom
+    this.#leastResident = io.machine!.releaseMemory()
+    if (this.#leastResident + bytes <= lowMark + this.#headroom / 2) return this.#leastResident
+    this.#collect()
+    const resident = (this.#leastResident = io.machine!.releaseMemory())
+    memory.noteExcess(resident + bytes - lowMark)
+    return resident
+  }
+
+  #collect(): void {
+    const { io } = this.#database
+    probe('collectionForced')
+    io.threads!.collectGarbage()
+    this.#collectedAt = io.clock.monotonicMicros()
+    this.#leastHeap = io.machine!.footprint().heapBytes
+    if (this.#leastHeap > Math.min(0.7 * io.tasks.heapBytes, this.#total / 2)) this.#failLargest(this.#leastHeap)
   }
 
   #failLargest(heapBytes: number): void {

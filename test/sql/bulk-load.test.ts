@@ -250,7 +250,7 @@ test('progress shows while a command runs, and a cancelled one leaves nothing', 
 })
 
 test('a memory budget has a minimum, and bounds what a transaction keeps', async (t) => {
-  await assert.rejects(openDirectory(t, { memory: '100MiB' }), { sqlstate: '22023', hint: /minimum is 512 MiB/ })
+  await assert.rejects(openDirectory(t, { memory: '100MiB' }), { sqlstate: '22023', hint: /minimum is 256 MiB/ })
   await assert.rejects(openDirectory(t, { memory: 'plenty' }), { sqlstate: '22023' })
   const { db } = await openDirectory(t, { memory: '2GiB' })
   const limits = "select sum(limit_bytes) filter (where part <> 'total') = max(limit_bytes), max(limit_bytes)::float8"

@@ -26,10 +26,8 @@ export const resourceKnobs = {
   sharedRoutineCalls: threshold(256, 0, 2),
   /** A statement reserves memory in steps of this size, and gets the first without asking. */
   memoryQuantumBytes: threshold(64 * 1024, 16),
-  /** Near its memory budget, a process collects garbage once its heap and buffers have grown by this fraction of the budget. */
-  nearBudgetGarbageShare: threshold(1 / 10, 1 / 20),
-  /** The same, for a process above its budget. */
-  overBudgetGarbageShare: threshold(1 / 32, 1 / 64),
+  /** A process collects garbage when it is within this fraction of its memory budget. */
+  memoryHeadroomShare: threshold(1 / 12, 1 / 6),
   /** A server's CPU worker collects its young generation after a job once its buffers have grown by this much. */
   workerMinorGarbageBytes: threshold(2 * 1024 * 1024, 0),
   /** The same, for its whole heap. */

@@ -13,6 +13,12 @@ test('a server with the default configuration starts with all of its flags', () 
 test('another configuration needs one restart', () => {
   const budget = divideMemory(2 ** 30, true)
   const missing = missingCollectorFlags(100, budget, launched)
-  assert.deepEqual(missing, ['--heap-growing-percent=0', '--flush-bytecode'])
+  assert.deepEqual(missing, [
+    '--heap-growing-percent=0',
+    '--flush-bytecode',
+    '--max-semi-space-size=16',
+    '--no-memory-pool',
+    '--liftoff-only',
+  ])
   assert.deepEqual(missingCollectorFlags(100, budget, [...launched, ...missing]), [])
 })

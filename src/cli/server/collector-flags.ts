@@ -4,7 +4,7 @@
  */
 import { setFlagsFromString } from 'node:v8'
 import type { MemoryBudget } from '../../base/index.ts'
-import { smallBudgetBytes } from './small-budget.ts'
+import { isSmall, smallBudgetBytes } from './small-budget.ts'
 
 /** Thousands of sessions make a large heap, so a node that admits them collects sooner. */
 const manyConnections = 2_000
@@ -16,6 +16,16 @@ const manyConnections = 2_000
 function heapGrowthPercent(connections: number, budget: MemoryBudget): number {
   if (connections > manyConnections) return 10
   return !budget.isExplicit && budget.total >= smallBudgetBytes ? 250 : 0
+}
+
+function smallBudgetFlags(total: number): string[] {
+  return [
+    `--max-semi-space-size=${2 ** Math.floor(Math.log2(total / 2 ** 26))}`,
+    // V8 would keep freed pages for seconds.
+    '--no-memory-pool',
+    // Optimizing the SQL grammar's largest function takes 25 MiB.
+    '--liftoff-only',
+  ]
 }
 
 const nameOf = (flag: string): string => flag.replace(/^--(no-)?|=.*/g, '')
@@ -35,6 +45,7 @@ export function missingCollectorFlags(
     budget.total >= smallBudgetBytes ? '--no-flush-bytecode' : '--flush-bytecode',
     // Otherwise buffers use up the heap's limit without raising it, and a bulk load collects fully after each 8 MB.
     '--external-memory-accounted-in-global-limit',
+    ...(isSmall(budget) ? smallBudgetFlags(budget.total) : []),
   ]
   return wanted.filter((flag) => [...unset, ...given].findLast((one) => nameOf(one) === nameOf(flag)) !== flag)
 }

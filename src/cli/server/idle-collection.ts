@@ -5,6 +5,7 @@
  * Not here: what the node lets go (storage/lsm/memtable/arenas.ts, io/node/worker-pool.ts); both take 30 s.
  */
 import { performance } from 'node:perf_hooks'
+import { releaseMemory } from '../../io/node/index.ts'
 
 /** A node is idle that has done next to nothing for so long. */
 const idleMs = 40_000
@@ -24,5 +25,6 @@ export function collectWhenIdle(): void {
     if (utilization > idleShare || workedMs < leastWorkMs) return
     workedMs = 0
     globalThis.gc?.()
+    releaseMemory()
   }, idleMs).unref()
 }

@@ -1,4 +1,5 @@
 /** Runs one node as the whole of this process. */
+import { flushCompileCache } from 'node:module'
 import { parseKnobs, setKnobs } from '../../base/index.ts'
 import type { NodeIo } from '../../io/node/index.ts'
 import {
@@ -35,6 +36,8 @@ export async function serveNode(config: NodeConfig, { io, stop, onReady, ...opti
   process.on('SIGHUP', () => void node?.reloadCertificates())
   node = await startNode(config, { ...options, io, failpoints, prepare: initialization(io, config.init) })
   onReady?.(node)
+  // Node would keep a copy of each module's compiled code until it exits.
+  flushCompileCache()
   collectWhenIdle()
   await stop
   await node.stop()

@@ -1,7 +1,15 @@
 /** Restarts the process with settings that trade a little speed for memory. V8 and glibc read them only at its start. */
+import type { MemoryBudget } from '../../base/index.ts'
 
 /** Below this budget, the defaults' garbage and free lists take too large a part. */
 export const smallBudgetBytes = 2 * 1024 ** 3
+
+export const isSmall = ({ isExplicit, total }: MemoryBudget): boolean => isExplicit && total < smallBudgetBytes
+
+/** Returns the most CPU workers, or undefined for the default. Each has a heap of its own. */
+export function cpuWorkers(budget: MemoryBudget): number | undefined {
+  return !isSmall(budget) ? undefined : budget.total < smallBudgetBytes / 4 ? 1 : 2
+}
 
 /**
  * Replaces the launchers' defaults, and keeps the user's values. The low threshold gives each large buffer a mapping of its own,
@@ -18,15 +26,12 @@ export function withSmallAllocator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return small
 }
 
-/**
- * Returns only if the process has its flags already, or cannot restart.
- * @param smallBytes the budget, if it was chosen and is small
- */
-export function restartWithFlags(missing: readonly string[], smallBytes: number | undefined): void {
+/** Returns only if the process has its flags already, or cannot restart. */
+export function restartWithFlags(missing: readonly string[], budget: MemoryBudget): void {
   const { execPath, execArgv, argv, env } = process
-  const young = smallBytes && `--max-semi-space-size=${smallBytes < smallBudgetBytes / 2 ? 8 : 32}`
-  const added = young && !execArgv.includes(young) ? [...missing, young] : missing
   // execve would close an IPC channel to the parent.
-  if (added.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc')) return
-  process.execve?.(execPath, [execPath, ...execArgv, ...added, ...argv.slice(1)], young ? withSmallAllocator(env) : env)
+  if (missing.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc'))
+    return
+  const command = [execPath, ...execArgv, ...missing, ...argv.slice(1)]
+  process.execve?.(execPath, command, isSmall(budget) ? withSmallAllocator(env) : env)
 }

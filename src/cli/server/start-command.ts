@@ -13,7 +13,7 @@ import { demoControl } from '../demo/demo-control.ts'
 import { refuseStores } from '../supervisor/store-plan.ts'
 import { missingCollectorFlags } from './collector-flags.ts'
 import { serveNode } from './serve-node.ts'
-import { restartWithFlags, smallBudgetBytes } from './small-budget.ts'
+import { cpuWorkers, restartWithFlags } from './small-budget.ts'
 
 export interface StartOptions {
   readonly data?: string
@@ -68,18 +68,17 @@ export async function runStart(options: StartOptions): Promise<void> {
     { ...settings, ...flags, ...certificates, ...tiers, ...budget },
     path ?? 'the command line',
   )
-  const isSmall = (config.memory.total ?? smallBudgetBytes) < smallBudgetBytes
-  const missing = missingCollectorFlags(config.limits.connections, serverBudget(reader, config.memory))
+  const whole = serverBudget(reader, config.memory)
   // A pipe cannot be read again.
   if (path === undefined || statSync(path).isFile())
-    restartWithFlags(missing, isSmall ? config.memory.total : undefined)
+    restartWithFlags(missingCollectorFlags(config.limits.connections, whole), whole)
   if (config.processes !== undefined) {
     const { supervise } = await import('../supervisor/supervisor.ts')
     return supervise(config, stopSignal())
   }
   refuseStores(config.data)
   await serveNode(config, {
-    io: nodeIo({ logLevel: config.log, workers: isSmall ? 2 : undefined }),
+    io: nodeIo({ logLevel: config.log, workers: cpuWorkers(whole) }),
     stop: stopSignal(),
     demo: demoControl(),
   })

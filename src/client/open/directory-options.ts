@@ -23,7 +23,7 @@ export interface DirectoryOptions {
    */
   readonly cold?: { readonly location: string; readonly afterSeconds?: number; readonly cacheBytes?: number }
   /**
-   * The memory budget, in bytes or with a unit. Default 1 GiB, minimum 512 MiB. The first `open` of a directory sets it.
+   * The memory budget, in bytes or with a unit. Default 1 GiB, minimum 256 MiB. The first `open` of a directory sets it.
    *
    *   await open('./data', { memory: '4GiB' })
    */

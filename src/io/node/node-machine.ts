@@ -1,11 +1,12 @@
 /** Resource usage and CPU profiles of this process. */
 import { cpus, totalmem } from 'node:os'
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
+import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 import type { LineSeal, LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
 import { cgroupMemoryLimit } from './cgroup.ts'
 import type { LogHistory } from './log-history.ts'
 import { traffic } from './node-network.ts'
+import { releaseMemory } from './release-memory.ts'
 import { crowding } from './run-delay.ts'
 import { watchStalls } from './stall-watch.ts'
 
@@ -24,20 +25,16 @@ export class NodeMachine implements Machine {
   }
 
   memory(): ProcessMemory {
+    const limit = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, cgroupMemoryLimit())
     return {
       residentBytes: process.memoryUsage.rss(),
-      memoryLimitBytes: Math.min(
-        process.constrainedMemory() || Number.POSITIVE_INFINITY,
-        cgroupMemoryLimit(),
-        totalmem(),
-      ),
+      memoryLimitBytes: Math.min(limit, totalmem()),
+      isContained: limit < totalmem(),
       heapBytes: getHeapStatistics().used_heap_size,
     }
   }
 
-  youngBytes(): number {
-    return getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_used_size ?? 0
-  }
+  readonly releaseMemory = releaseMemory
 
   footprint(): ReturnType<Machine['footprint']> {
     const { used_heap_size, external_memory } = getHeapStatistics()

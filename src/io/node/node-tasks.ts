@@ -40,7 +40,7 @@ export class NodeTasks implements Tasks {
 
   cpu<I, O>(job: CpuJob<I, O>, input: I, transfer: readonly ArrayBufferLike[] = []): Promise<O> {
     if (this.#isFrozen) return new Promise(() => {})
-    return this.#pool.run(job.module, job.name, input, transfer) as Promise<O>
+    return this.#pool.run(job.module, job.name, input, transfer, job.endsWorker) as Promise<O>
   }
 
   /** Stops as a crash would: later timers never fire, and later jobs never end. */

@@ -33,6 +33,7 @@ export interface JobAnswer {
 interface Job {
   readonly message: JobMessage
   readonly transfer: ArrayBuffer[]
+  readonly endsWorker: boolean
   readonly done: (output: unknown) => void
   readonly fail: (error: Error) => void
 }
@@ -70,11 +71,23 @@ export class WorkerPool {
     return this.#slots.length
   }
 
-  run(module: string, name: string, input: unknown, transfer: readonly ArrayBufferLike[]): Promise<unknown> {
+  run(
+    module: string,
+    name: string,
+    input: unknown,
+    transfer: readonly ArrayBufferLike[],
+    endsWorker = false,
+  ): Promise<unknown> {
     return new Promise((done, fail) => {
       assert(!this.#stopped, 'no job starts after the node has stopped')
       const movable = transfer.filter((buffer) => buffer instanceof ArrayBuffer)
-      this.#queue.push({ message: { id: this.#nextId++, module, name, input }, transfer: movable, done, fail })
+      this.#queue.push({
+        message: { id: this.#nextId++, module, name, input },
+        transfer: movable,
+        endsWorker,
+        done,
+        fail,
+      })
       this.#dispatch()
     })
   }
@@ -124,11 +137,11 @@ export class WorkerPool {
         return this.#lost(slot, error)
       }
       const job = slot.job!
+      const settle = (): void => (error ? job.fail(error) : job.done(answer.output))
       slot.job = undefined
-      worker.unref() // an idle worker does not keep the process alive
-      slot.timer = realTimeout(() => this.#end(slot), this.#idleMs).unref()
-      if (error) job.fail(error)
-      else job.done(answer.output)
+      if (job.endsWorker) return void this.#end(slot).then(settle)
+      this.#rest(slot)
+      settle()
       this.#dispatch()
     })
     worker.on('error', (error) => this.#lost(slot, error as Error))
@@ -139,9 +152,15 @@ export class WorkerPool {
     return slot
   }
 
-  #end(slot: Slot): void {
+  /** An idle worker does not keep the process alive. */
+  #rest(slot: Slot): void {
+    slot.worker.unref()
+    slot.timer = realTimeout(() => void this.#end(slot), this.#idleMs).unref()
+  }
+
+  #end(slot: Slot): Promise<unknown> {
     this.#slots.splice(this.#slots.indexOf(slot), 1)
-    void slot.worker.terminate()
+    return slot.worker.terminate()
   }
 
   #lost(slot: Slot, error: Error): void {

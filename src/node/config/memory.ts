@@ -1,5 +1,5 @@
 /** The memory budgets of servers and embedded databases, and sizes such as "64MiB". */
-import { DbError, divideMemory, type MemoryBudget } from '../../base/index.ts'
+import { DbError, divideMemory, type MemoryBudget, minMemoryBytes } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 
 const units: Record<string, number> = { b: 1, kib: 1024, mib: 1024 ** 2, gib: 1024 ** 3, kb: 1000, mb: 1e6, gb: 1e9 }
@@ -17,9 +17,19 @@ function defaultBytes({ machine }: Io): number {
   return machine === undefined ? embeddedBytes : machine.memory().memoryLimitBytes * serverShare
 }
 
+/** Returns a server's part of its container. A large one leaves a quarter to the kernel's page cache. */
+function containerBytes({ machine }: Io): number | undefined {
+  const memory = machine?.memory()
+  if (!memory?.isContained) return undefined
+  return Math.max(Math.min(memory.memoryLimitBytes, 1024 ** 3), 0.75 * memory.memoryLimitBytes)
+}
+
 /** @param stores the processes that share the total */
 export function serverBudget(io: Io, { total, cache }: { total?: number; cache?: number }, stores = 1): MemoryBudget {
-  return divideMemory((total ?? defaultBytes(io)) / stores, total !== undefined, cache)
+  const limit = total ?? containerBytes(io)
+  // The default never stops a start. Below the minimum, no budget could be kept.
+  const isLimited = total !== undefined || (limit ?? 0) / stores >= minMemoryBytes
+  return divideMemory((limit ?? defaultBytes(io)) / stores, isLimited, cache)
 }
 
 /** Throws invalid_parameter_value. */

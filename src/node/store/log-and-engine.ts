@@ -1,5 +1,5 @@
 /** Opens the storage of a locked data directory, in order: keys, engine choice, commit log, engine. */
-import type { MemoryBudget } from '../../base/index.ts'
+import { knobs, type MemoryBudget } from '../../base/index.ts'
 import type { Io } from '../../io/index.ts'
 import {
   type CommitLog,
@@ -43,6 +43,10 @@ export async function openLogAndEngine(
   const engine = await openSelectedEngine(name, {
     ...tuning,
     memtableBytes: tuning.memtableBytes ?? budget?.memtable,
+    // A compaction's buffers take four SSTables.
+    tableBytes: budget && Math.min(knobs.sstableBytes, budget.memtable),
+    // Level 1 is rewritten for every few memtables.
+    baseBytes: budget && Math.min(knobs.level1Bytes, 4 * budget.memtable),
     io,
     directory,
     keys,

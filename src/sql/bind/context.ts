@@ -121,6 +121,8 @@ export interface BindContext {
   readonly beforeRebuild?: (table: number) => Catalog | undefined
   /** Absent: no batches, no way disabled. */
   readonly planning?: PlanSettings
+  /** The bytes that the node's sessions may hold together. */
+  readonly nodeMemory?: number
   /** The table to which a subscription applies rows. Its privileges, policies, rules and NOT VALID checks are skipped. */
   readonly replicated?: number
   /** DDL reads all rows, without privileges or policies. The plan does not rely on constraints, which may be unproven. */

@@ -26,7 +26,7 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
   const access = session.tables.access(session.catalog, relation)
   yield* readOwnReplicas(session, relation)
   const cursor = tx.cursor(rowSpan(relation))
-  const sample = new RowSample(access)
+  const sample = new RowSample(access, session.database.memory.sessions.limit / 3)
   const stored = sample.columns.map(
     (n): RowValue => ({ type: access.types[n - 1], columns: [n], of: ([value]) => value }),
   )
@@ -36,7 +36,7 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
   let rows = 0
   let bytes = 0
   // Reservoir sampling (Vitter's R): every row has the same chance.
-  const nextPlace = (): number => (rows++ < sampleRows ? rows - 1 : session.database.io.random.below(rows))
+  const nextPlace = (): number => (rows++ < sample.capacity ? rows - 1 : session.database.io.random.below(rows))
   const sampleRowBatch = ({ count, slabs, slab, keyStart, keyEnd, valueStart, valueEnd }: EntryBatch): void => {
     let batchBytes = 0
     for (let i = 0; i < count; i++) {
@@ -44,11 +44,11 @@ export function* analyzeTable(session: DdlContext, relation: RelationDescriptor)
       const { columns } = slabs[slab[i]]
       if (columns === undefined) {
         batchBytes += valueEnd[i] - valueStart[i] + keyEnd[i] - keyStart[i]
-        if (at < sampleRows) sample.setStored(at, slabs[slab[i]], valueStart[i], valueEnd[i])
-      } else if (at < sampleRows) {
+        if (at < sample.capacity) sample.setStored(at, slabs[slab[i]], valueStart[i], valueEnd[i])
+      } else if (at < sample.capacity) {
         // Only sampled rows are rebuilt, so each one's size stands for those that were not.
         const tuple = columns.tuple(valueStart[i])
-        batchBytes += (tuple.end - tuple.start + keyEnd[i] - keyStart[i]) * Math.max(1, rows / sampleRows)
+        batchBytes += (tuple.end - tuple.start + keyEnd[i] - keyStart[i]) * Math.max(1, rows / sample.capacity)
         sample.setStored(at, tuple.slab, tuple.start, tuple.end)
       }
     }

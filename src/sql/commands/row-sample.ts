@@ -3,7 +3,7 @@ import { copyBytes, OutOfLine } from '../../encoding/index.ts'
 import { type Slab, slabOf } from '../../storage/index.ts'
 import type { TableAccess } from '../execute/tables.ts'
 import type { Value } from '../types/type.ts'
-import { valueBytes } from '../types/value-bytes.ts'
+import { rowBytes, valueBytes } from '../types/value-bytes.ts'
 import { WideValue } from './column-statistics.ts'
 import type { RowValue } from './index-expressions.ts'
 
@@ -12,6 +12,8 @@ export const sampleRows = 30_000
 const widest = 1024
 /** Estimate: the unused end of a slab is then under 2 %. */
 const slabBytes = 64 * widest
+/** Estimate: a row's memory as a multiple of its size, with the rows that it has replaced and its sort keys. */
+const overhead = 3
 
 function sampled(value: Value): Value {
   if (value instanceof OutOfLine) return new WideValue(value.length)
@@ -23,6 +25,9 @@ export class RowSample {
   /** The numbers of the columns that have not been dropped. */
   readonly columns: readonly number[]
   size = 0
+  /** The most rows. It is lowered to `size` when the first rows have used up the memory. */
+  capacity = sampleRows
+  #freeBytes: number
   readonly #access: TableAccess
   readonly #slabs: Slab[] = []
   /** By place: the row's offset in all slabs together, and the space there. */
@@ -32,7 +37,8 @@ export class RowSample {
   /** By place: wide rows. */
   readonly #decoded = new Map<number, Value[]>()
 
-  constructor(access: TableAccess) {
+  constructor(access: TableAccess, maxBytes: number) {
+    this.#freeBytes = maxBytes
     this.#access = access
     this.columns = access.descriptor.columns.filter((c) => !c.dropped).map((c) => c.number)
   }
@@ -45,7 +51,7 @@ export class RowSample {
         place,
         this.columns.map((column) => this.#access.read(column, bytes, view, start)),
       )
-    this.#reserve(place)
+    this.#reserve(place, length)
     this.#decoded.delete(place)
     if (length > this.#capacities[place]) {
       if (this.#end + length > this.#slabs.length * slabBytes)
@@ -60,8 +66,9 @@ export class RowSample {
 
   /** @param values one for each of `columns` */
   setValues(place: number, values: readonly Value[]): void {
-    this.#reserve(place)
-    this.#decoded.set(place, values.map(sampled))
+    const kept = values.map(sampled)
+    this.#reserve(place, rowBytes(kept))
+    this.#decoded.set(place, kept)
   }
 
   /** @param column a position in `columns` */
@@ -79,8 +86,12 @@ export class RowSample {
     return values.find((value) => value instanceof WideValue) ?? sampled(of(values))
   }
 
-  #reserve(place: number): void {
-    if (place < this.size || ++this.size <= this.#offsets.length) return
+  #reserve(place: number, bytes: number): void {
+    if (place < this.size) return
+    this.size++
+    this.#freeBytes -= overhead * bytes
+    if (this.#freeBytes < 0) this.capacity = this.size
+    if (this.size <= this.#offsets.length) return
     const [offsets, capacities] = [this.#offsets, this.#capacities]
     this.#offsets = new Int32Array(2 * place)
     this.#capacities = new Int32Array(2 * place)

@@ -5,7 +5,7 @@
  * Not here: variables (frame.ts), what PL/pgSQL does with the rows (interpreter.ts).
  */
 
-import { DbError, END, knobs, probe, type Step } from '../../base/index.ts'
+import { DbError, END, knobs, probe, requireMemory, type Step } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { calledProcedure, type RowField, rowFields } from '../bind/collation.ts'
@@ -23,6 +23,7 @@ import { quoteIdentifier } from '../functions/string/quote.ts'
 import { withEscapes } from '../parse/backslashes.ts'
 import { type Node, parse } from '../parse/parser.ts'
 import { describe } from '../parse/statement-names.ts'
+import { statementBytes } from '../parse/tree-size.ts'
 import { continueHistory } from '../plan/cost/observed-rows.ts'
 import { type Compiled, compile } from '../plan/expressions/compile.ts'
 import { isOneExpression } from '../plan/expressions/routine.ts'
@@ -42,6 +43,7 @@ import { executed } from '../session/statements/execute-arguments.ts'
 import type { PlanContext } from '../session/statements/plan-context.ts'
 import { bindQueryNode, isPlanned, isQuery } from '../session/statements/statements.ts'
 import type { Field } from '../session-api.ts'
+import { shortText } from '../session-api.ts'
 import { arrayOf } from '../types/container/array.ts'
 import { RecordType, SqlRecord } from '../types/container/record.ts'
 import { recordOid } from '../types/oids.ts'
@@ -241,6 +243,7 @@ export class Queries {
   }
 
   #readDynamic(text: string): Place {
+    if (text.length > shortText) requireMemory(this.#session.memory, statementBytes(text))
     return read(this.#session.settings.planning.hasEscapes ? withEscapes(text, () => {}) : text)
   }
 

@@ -360,6 +360,7 @@ export class Session implements SqlSession, CommandContext {
       planning: recordsReads
         ? { ...this.settings.planning, distribution: 'off', parallel: false }
         : this.settings.planning,
+      nodeMemory: this.database.memory.sessions.limit,
       reads: recordsReads ? readsOf : undefined,
       cluster: this.database.cluster,
       hosts: this.options.isMoved || recordsReads ? undefined : this.database.hosts,

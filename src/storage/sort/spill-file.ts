@@ -27,12 +27,18 @@ export function slabOf({ buffer, byteOffset, length }: Uint8Array): Slab {
   return { bytes: new Uint8Array(buffer, byteOffset, length), view: new DataView(buffer, byteOffset, length) }
 }
 
+/** A block with a long value counts as several, but the cache keeps a few of any size. */
+const weightOf = ({ length }: Block): number =>
+  Math.min(Math.ceil(length / (64 * 1024)), Math.ceil(knobs.minCachedSpillBlocks / 4))
+
 export class SpillFile {
   readonly #space: SpillSpace
   readonly #blocks: Block[] = []
   readonly #cached: Block[] = []
+  #cachedWeight = 0
   #file: File | undefined
   #length = 0
+  #unwrittenBytes = 0
   #runs = 0
   #loads = 0
   /** Blocks that are cached above the minimum. At most two for each run. */
@@ -56,6 +62,12 @@ export class SpillFile {
     if (this.#failure !== undefined) throw this.#failure
   }
 
+  /** Returns a promise while more than so many bytes wait in memory to be written. */
+  backlog(maxBytes: number): Promise<void> | undefined {
+    const isBehind = this.#unwrittenBytes > maxBytes
+    return isBehind && this.#failure === undefined && !this.#closed ? this.#queue : undefined
+  }
+
   /** Appends a sorted run, as blocks that end at the given offsets. */
   append(run: Uint8Array, ends: readonly number[]): void {
     const position = this.#length
@@ -65,9 +77,11 @@ export class SpillFile {
     })
     this.#blocks.push(...blocks)
     this.#length += run.length
+    this.#unwrittenBytes += run.length
     this.#runs++
     this.#enqueue(async (file) => {
       await file.write(run, 0, run.length, position)
+      this.#unwrittenBytes -= run.length
       for (const block of blocks) block.slab = undefined
     })
   }
@@ -87,8 +101,13 @@ export class SpillFile {
         block.loadedAt > 0 && this.#loads - block.loadedAt < knobs.minCachedSpillBlocks + 2 * this.#runs
       if (isReloaded && this.#extraBlocks < 2 * this.#runs) this.#extraBlocks++
       block.loadedAt = ++this.#loads
-      if (this.#cached.push(block) > knobs.minCachedSpillBlocks + this.#extraBlocks)
-        this.#cached.shift()!.slab = undefined
+      this.#cached.push(block)
+      this.#cachedWeight += weightOf(block)
+      while (this.#cachedWeight > knobs.minCachedSpillBlocks + this.#extraBlocks && this.#cached.length > 1) {
+        const oldest = this.#cached.shift()!
+        this.#cachedWeight -= weightOf(oldest)
+        oldest.slab = undefined
+      }
     })
     return undefined
   }

@@ -181,10 +181,10 @@ export class Overlay {
     return this.#file !== undefined || this.#staged !== undefined
   }
 
-  /** Set while a bulk load should wait for its sorters. */
+  /** Set while the writer should wait for its sorters or its temporary file. */
   get backlog(): Promise<void> | undefined {
     if (this.#staged !== undefined) for (const { open } of this.#staged) if (open?.backlog) return open.backlog
-    return undefined
+    return this.#file?.backlog(this.#policy.memory.limit / 8)
   }
 
   /** @param before the reader's statement */

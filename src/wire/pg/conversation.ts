@@ -23,6 +23,7 @@ import {
   DbError as Failure,
   knobs,
   ROW,
+  requireMemory,
   type Step,
   WAIT,
   YIELD,
@@ -131,6 +132,10 @@ export class Conversation implements RowSink, SessionEvents {
     this.#log = log
     this.#shapes = new RowShapes(session.types.types)
     session.events = this
+    // A long value is copied once more on its way into the row. Only a row can be cut off by an error.
+    outbox.writer.admit = (bytes) => {
+      if (this.#rowStart >= 0) requireMemory(session.memory, 2 * bytes)
+    }
   }
 
   /** Tells the session's settings and key, and that it is ready. */
@@ -741,10 +746,7 @@ export class Conversation implements RowSink, SessionEvents {
     this.#rowStart = outbox.writer.length
     this.#shape!.write(registers, outbox.writer, this.#session.types)
     // A slow client leaves the row in memory.
-    if (outbox.writer.length > knobs.largeMessageBytes) {
-      this.#session.memory.reserve(outbox.writer.length)
-      this.#session.memory.release(outbox.writer.length)
-    }
+    if (outbox.writer.length > knobs.largeMessageBytes) requireMemory(this.#session.memory, outbox.writer.length)
     this.#rowStart = -1
     return outbox.writer.length < knobs.outputFlushBytes || outbox.flush()
   }

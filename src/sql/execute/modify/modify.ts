@@ -187,7 +187,7 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
         this.#hasRow = false
         this.#running = this.#batches?.write(x) ?? this.write(x)
       } else if (this.#running === undefined) {
-        if ((this.#count & 255) === 255 && isBacklogged(x)) return WAIT
+        if (isBacklogged(x)) return WAIT
         this.restoreInput?.()
         this.restoreInput = undefined
         const step = this.#batches?.next(x) ?? this.#rows.next(x)

@@ -1,6 +1,6 @@
 /** Writes the tuples of one table, and the values that they keep out of line (../large-values.ts reads them). */
 
-import { assert, knobs, ROW } from '../../../base/index.ts'
+import { assert, knobs, largeAllocationBytes, type Reservations, ROW, requireMemory } from '../../../base/index.ts'
 import {
   ByteWriter,
   columnStart,
@@ -33,22 +33,28 @@ export interface ReleasedValues {
   readonly stored: { readonly key: Uint8Array; readonly values: LargeValues }
 }
 
+/** Estimate: the copies of a row that exist at once, in the write set, the log, the memtable and a flush. */
+const rowCopies = 8
+
 export class RowEncoder {
   readonly #access: TableAccess
   readonly #format: RowFormat
   readonly #isRecorded: boolean
   readonly #row = new ByteWriter(256)
   readonly #packed: Value[] = []
-  /** The values that the last `encode` moved out of the tuple, by slot. They are views of `#row`. */
+  /** The values that the last `encode` moved out of the tuple, by slot. They are views of the row's buffer. */
   readonly #moved = new Map<number, Uint8Array>()
   /** The tuple of the last `encode`. */
   bytes: Uint8Array = this.#row.buffer
   length = 0
+  /** Of the session whose row is being encoded. */
+  #memory: Reservations | undefined
 
   constructor(access: TableAccess, format: RowFormat, isRecorded = false) {
     this.#isRecorded = isRecorded
     this.#access = access
     this.#format = format
+    this.#row.admit = (bytes) => requireMemory(this.#memory!, rowCopies * bytes)
   }
 
   /** Whether rows and index entries may be written in format 2. */
@@ -62,16 +68,21 @@ export class RowEncoder {
     const columns = descriptor.layouts[current.id]
     const packed = this.#packed
     for (let i = 0; i < columns.length; i++) packed[i] = kept?.has(columns[i]) ? null : values[columns[i] - 1]
-    this.#row.reset()
+    this.#begin(x)
     current.write(packed, this.#row, this.usesFormat2)
     this.#finish(x, keyLength, kept)
   }
 
   /** As `encode`, for a row of a batch. */
   encodeVectors(x: Execution, tuples: TupleVectors, row: number, keyLength: number): void {
-    this.#row.reset()
+    this.#begin(x)
     tuples.write(row, this.#row)
     this.#finish(x, keyLength, undefined)
+  }
+
+  #begin(x: Execution): void {
+    this.#memory = x.session.memory
+    this.#row.reset()
   }
 
   /** Adds the stamp, and moves long values out of the tuple. */
@@ -79,10 +90,17 @@ export class RowEncoder {
     const row = this.#row
     const stamp = stampFor(x, this.#access)
     if (stamp !== 0) row.u32(stamp)
+    this.#memory = undefined
     this.bytes = row.buffer
     this.length = row.length
     if (this.#moved.size > 0) this.#moved.clear()
     if (row.length <= knobs.maxInlineValueBytes && kept === undefined) return
+    const { buffer } = row
+    // A cached plan keeps no large buffer.
+    if (buffer.length > largeAllocationBytes) {
+      row.buffer = Buffer.allocUnsafeSlow(256)
+      this.#packed.fill(null)
+    }
     const { current, descriptor, tableLayout } = this.#access
     const { usesFormat2 } = this
     const replacements = new Map<number, OutOfLine>()
@@ -90,16 +108,16 @@ export class RowEncoder {
     const moves = usesFormat2 && descriptor.relkind === 'r' && tableLayout === undefined && keyLength + 3 <= maxKeyBytes
     for (const [position, number] of descriptor.layouts[current.id].entries()) {
       if (current.kinds[position] !== 'bytes') continue
-      const start = columnStart(current, row.buffer, 0, current.offsets[position])
-      const end = columnStart(current, row.buffer, 0, current.offsets[position] + 1)
+      const start = columnStart(current, buffer, 0, current.offsets[position])
+      const end = columnStart(current, buffer, 0, current.offsets[position] + 1)
       if (kept?.has(number)) replacements.set(position, kept.get(number)!)
       else if (moves && end - start > knobs.maxInlineValueBytes) {
         replacements.set(position, new OutOfLine(number, end - start))
-        this.#moved.set(number, row.buffer.subarray(start, end))
+        this.#moved.set(number, buffer.subarray(start, end))
       }
     }
     if (replacements.size === 0) return
-    this.bytes = replaceValues(current, row.buffer, 0, replacements, 0, stamp)
+    this.bytes = replaceValues(current, buffer, 0, replacements, 0, stamp)
     this.length = this.bytes.length
   }
 
@@ -108,7 +126,9 @@ export class RowEncoder {
   }
 
   putMoved(x: Execution, key: Uint8Array): void {
-    if (this.hasMoved) for (const [slot, bytes] of this.#moved) x.tx.put(valueKey(key, slot), bytes)
+    if (!this.hasMoved) return
+    for (const [slot, bytes] of this.#moved) x.tx.put(valueKey(key, slot), bytes)
+    this.#moved.clear()
   }
 
   /**

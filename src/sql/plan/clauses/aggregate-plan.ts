@@ -39,7 +39,10 @@ export function planAggregation(scope: PlanScope, rowsIn: Operator, rows: number
   // Grouping sets have each their own order: they are hashed.
   const order = query.groupingSets === undefined && !inOrder ? presorted(scope, found.aggregates, rows) : undefined
   const sorting =
-    order !== undefined || (query.groupBy.length > 0 && query.groupingSets === undefined && sortsGroups(scope.builder))
+    order !== undefined ||
+    (query.groupBy.length > 0 &&
+      query.groupingSets === undefined &&
+      (sortsGroups(scope.builder) || keepsTooMuch(scope, found.aggregates, rows)))
   const sorted = sorting && !inOrder ? sortedByKeys(scope, rowsIn, order ?? []) : rowsIn
   const waiting: Computation[] = []
   const keys = query.groupBy.map((e): GroupKey => {
@@ -160,6 +163,12 @@ function presorted(scope: PlanScope, aggregates: readonly Aggregate[], rows: num
     share += (Math.min(rows, values) * keptBytes) / (a.orderBy.length === 0 ? hashMemory : workMemory)
   }
   return share > 1 ? order : undefined
+}
+
+/** Whether the rows that aggregates keep for their order might not fit in memory, unless one group is complete before the next. */
+function keepsTooMuch(scope: PlanScope, aggregates: readonly Aggregate[], rows: number): boolean {
+  const keeping = aggregates.filter(({ orderBy }) => orderBy.length > 0).length
+  return keeping * rows * keptBytes > (scope.builder.context.nodeMemory ?? Infinity)
 }
 
 function itemsKey(items: readonly SortItem[]): string {

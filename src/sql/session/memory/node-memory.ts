@@ -6,7 +6,7 @@
  *          ├─ feeds                                   above the limit            the largest statement fails
  *          └─ sessions ── role ── session ── statement
  */
-import { DbError, knobs, MemoryAccount, probe } from '../../../base/index.ts'
+import { DbError, knobs, largeAllocationBytes, MemoryAccount, probe } from '../../../base/index.ts'
 import type { TransactionStore } from '../../../transaction/index.ts'
 import { parsedForms } from '../../regexp/parse-cache.ts'
 
@@ -20,6 +20,14 @@ export interface MemoryHolder {
   /** Whether it runs a statement that a cancellation would end, or that one is ending. */
   readonly state: 'idle' | 'running' | 'failing'
   fail(error: DbError): void
+}
+
+/** Watches a server's resident memory. */
+export interface ResidentGuard {
+  /** Cheap. Call it while allocating much without yielding. */
+  check(): void
+  /** Frees garbage and cached blocks if necessary. Returns whether the process can then grow by so many bytes. */
+  makeRoom(bytes: number): boolean
 }
 
 export interface RoleMemory {
@@ -41,7 +49,14 @@ export class NodeMemory {
   readonly holders = new Set<MemoryHolder>()
   /** Called while memory is scarce. */
   onPressure: () => void = () => {}
+  guard: ResidentGuard | undefined
+  /** See `noteExcess`. */
   #excessBytes = 0
+  /** Whether the cache alone cannot make up for them. */
+  #isFull = false
+  /** The bytes required since the last `makeRoom`. */
+  #uncheckedBytes = 0
+  readonly #planBytes: number
   readonly #store: TransactionStore
   /** With worker threads: the KiB that each thread's sessions hold, and last their sum. */
   #counters: Int32Array | undefined
@@ -52,7 +67,8 @@ export class NodeMemory {
     const ofBudget = budget?.isExplicit ? budget.sessions : Number.POSITIVE_INFINITY
     this.#store = store
     this.sessions = accounts.child(Math.floor(Math.min(ofBudget, io.tasks.heapBytes * heapShare)))
-    this.plans = accounts.child(Math.min(knobs.maxPlanCacheBytes, budget?.plans ?? io.tasks.heapBytes / 16))
+    this.#planBytes = Math.min(knobs.maxPlanCacheBytes, budget?.plans ?? io.tasks.heapBytes / 16)
+    this.plans = accounts.child(this.#planBytes)
     this.feeds = accounts.child()
   }
 
@@ -96,21 +112,32 @@ export class NodeMemory {
   /** The bytes that count against the limit, on all threads. */
   get used(): number {
     const elsewhere = this.#counters === undefined ? 0 : this.#elsewhere(this.#counters)
-    const { used, limit } = this.#store.memory
+    const { budget, memory } = this.#store
     // Keys of uncommitted writes cannot spill.
-    const unspilled = this.#store.budget?.isExplicit ? Math.min(Math.max(0, used - limit), this.sessions.limit / 2) : 0
+    const unspilled = budget?.isExplicit
+      ? Math.min(Math.max(0, memory.used - budget.transactions), this.sessions.limit / 2)
+      : 0
     return this.sessions.used + this.feeds.used + elsewhere + unspilled
   }
 
   get isScarce(): boolean {
-    return 2 * this.used > this.sessions.limit
+    return this.#isFull || 2 * this.used > this.sessions.limit
   }
 
-  /** The process is this much too large, from memory that no account sees. The cache gives up as much, up to a third of itself. */
+  /**
+   * The process needs so many more bytes for memory that no account sees, or fewer if they are negative. The cache gives them up
+   * first, then transactions and plans, each down to a quarter.
+   */
   noteExcess(bytes: number): void {
-    const before = this.#excessBytes
-    this.#excessBytes = Math.max(0, Math.min(bytes, this.#store.budget!.cache / 3))
-    if (this.#excessBytes !== before) this.changed()
+    if (bytes <= 0 && this.#excessBytes === 0) return
+    const { budget, memory } = this.#store
+    const [ofCache, ofOthers] = [0.75 * budget!.cache, budget!.transactions + this.#planBytes]
+    this.#excessBytes = Math.max(0, Math.min(this.#excessBytes + bytes, ofCache + 0.75 * ofOthers))
+    const kept = 1 - Math.max(0, this.#excessBytes - ofCache) / ofOthers
+    memory.limit = Math.floor(kept * budget!.transactions)
+    this.plans.limit = Math.floor(kept * this.#planBytes)
+    this.#isFull = kept < 1
+    this.changed()
   }
 
   /** Call it after a charge or a release. */
@@ -123,8 +150,18 @@ export class NodeMemory {
     this.onPressure()
   }
 
-  /** Fails larger statements to make space for so many more bytes. Throws out_of_memory if the requester has to fail instead. */
+  /** Makes space for so many more bytes, in the accounts and in the process. Throws out_of_memory. */
   require(requester: MemoryHolder, bytes: number): void {
+    this.#requireInAccounts(requester, bytes)
+    if (this.guard === undefined || (this.#uncheckedBytes += bytes) < largeAllocationBytes) return
+    this.#uncheckedBytes = 0
+    // Small statements go on in a full process.
+    if (requester.account.used + bytes < this.sessions.limit / 8) this.guard.check()
+    else if (!this.guard.makeRoom(bytes)) throw this.exhausted()
+  }
+
+  /** Fails larger statements, or throws if the requester has to fail instead. */
+  #requireInAccounts(requester: MemoryHolder, bytes: number): void {
     const { limit } = this.sessions
     const total = this.used + bytes
     if (total <= limit) return
@@ -152,7 +189,7 @@ export class NodeMemory {
     const source = budget?.isExplicit ? `a memory budget of ${mebibytes(budget.total)}` : "the size of the node's heap"
     return new DbError('out_of_memory', "statement exceeds the node's memory budget", {
       detail: `All sessions together may hold ${mebibytes(this.sessions.limit)}, given ${source}.`,
-      hint: 'Retry when fewer large statements run, work on fewer rows at once, or raise --memory (memory.total) and the heap.',
+      hint: 'Raise --memory (memory.total), work on fewer rows or shorter values at once, load data with COPY, or retry when fewer large statements run.',
     })
   }
 }

@@ -54,6 +54,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
   holdWrites(bytes: number): void {
     const grows = bytes > this.#writes.used
     this.#writes.resize(bytes)
+    if (bytes > 0) this.#node.guard?.check()
     if (grows) this.#requireOfRole(0)
     else this.#publishRole()
   }

@@ -9,12 +9,13 @@
  *
  * Not here: the job (parse/parse-job.ts).
  */
-import { DbError, END, knobs, type Step, WAIT } from '../../../base/index.ts'
+import { DbError, END, knobs, type Reservations, requireMemory, type Step, WAIT } from '../../../base/index.ts'
 import type { Io, Timer } from '../../../io/index.ts'
 import { withEscapes } from '../../parse/backslashes.ts'
 import { parseJob, statementsOf } from '../../parse/parse-job.ts'
-import { parse as parseText, type RawStatement } from '../../parse/parser.ts'
+import { longestText, parse as parseText, type RawStatement } from '../../parse/parser.ts'
 import { tooManyTerms } from '../../parse/tree-pieces.ts'
+import { statementBytes } from '../../parse/tree-size.ts'
 import { shortText } from '../../session-api.ts'
 import type { CallContext, StatementLifecycle } from '../contexts.ts'
 
@@ -24,10 +25,18 @@ class Parse {
   statements: RawStatement[] | undefined
   error: unknown
   readonly finished: Promise<void>
+  readonly memory: Reservations
+  /** The memory that the text needs as a statement. */
+  readonly bytes: number
+  /** Whether that is too much to stay in a worker. */
+  readonly isLarge: boolean
   #finish!: () => void
 
-  constructor(text: string) {
+  constructor(text: string, { memory, database }: CallContext) {
     this.text = text
+    this.memory = memory
+    this.bytes = text.length > longestText ? 0 : statementBytes(text, database.memory.sessions.limit)
+    this.isLarge = this.bytes > database.memory.sessions.limit / 4
     this.finished = new Promise((resolve) => {
       this.#finish = resolve
     })
@@ -70,7 +79,8 @@ export class ParseQueue {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       if (next.over) continue
       try {
-        await this.#parse(next)
+        next.memory.reserve(next.bytes)
+        await this.#parse(next).finally(() => next.memory.release(next.bytes))
       } catch (error) {
         next.fail(error)
       }
@@ -79,7 +89,8 @@ export class ParseQueue {
   }
 
   async #parse(parse: Parse): Promise<void> {
-    const steps = statementsOf(await this.#io.tasks.cpu(parseJob, parse.text).catch(tooLarge))
+    const job = { ...parseJob, endsWorker: parse.isLarge }
+    const steps = statementsOf(await this.#io.tasks.cpu(job, parse.text).catch(tooLarge))
     while (!parse.over) {
       const step = steps.next()
       if (step.done) parse.done(step.value)
@@ -153,8 +164,9 @@ export class Reading {
 
   /** False when the text is too deep for the loop. What else is wrong with it is raised by whoever takes the statements. */
   #parsedHere(text: string): boolean {
+    const parse = new Parse(text, this.#session)
+    requireMemory(parse.memory, parse.bytes)
     try {
-      const parse = new Parse(text)
       parse.done(parseText(text))
       this.#parse = parse
       return true
@@ -170,7 +182,7 @@ export class Reading {
     session.cancelled = undefined
     session.latestStatement.note(text)
     this.#timer = session.timeout.start()
-    this.#parse = new Parse(text)
+    this.#parse = new Parse(text, session)
     session.database.parses.add(this.#parse)
   }
 

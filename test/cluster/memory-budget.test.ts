@@ -1,0 +1,57 @@
+/** A server's peak resident memory stays within its budget. */
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import pg from 'pg'
+import { startNode } from './node-process.ts'
+
+const onLinux = { skip: process.platform !== 'linux' && 'reads /proc' }
+const list = (count: number, item: (i: number) => string): string =>
+  Array.from({ length: count }, (_, i) => item(i)).join(',')
+
+async function serve(t: TestContext, budgetMiB: number): Promise<{ db: pg.Client; peakMiB(): number }> {
+  const directory = mkdtempSync(join(tmpdir(), 'lattice-budget-'))
+  const node = await startNode(directory, { args: ['--memory', `${budgetMiB}MiB`] })
+  const db = new pg.Client(node.url)
+  t.after(async () => {
+    await db.end()
+    await node.end('SIGKILL')
+    rmSync(directory, { recursive: true })
+  })
+  await db.connect()
+  const status = (): string => readFileSync(`/proc/${node.pid}/status`, 'utf8')
+  return { db, peakMiB: () => Number(/VmHWM:\s*(\d+)/.exec(status())![1]) / 1024 }
+}
+
+test('a statement that cannot fit fails before it allocates, and its session goes on', onLinux, async (t) => {
+  const { db, peakMiB } = await serve(t, 512)
+  await db.query(`create table t (id int, s text); create table wide (${list(10, (i) => `c${i} text`)})`)
+  const tenValues = `select ${list(10, () => 's')} from (select repeat(md5('a'), 1000000) s) x`
+  for (const text of [
+    `insert into t values ${list(600_000, (i) => `(${i},'a')`)}`,
+    "do $$ begin execute 'select 1 in (' || repeat('1+1,', 200000) || '1)'; end $$",
+    `insert into wide ${tenValues}`,
+    tenValues,
+  ])
+    await assert.rejects(db.query(text), { code: '53200', detail: /budget of 512 MiB/, hint: /Raise --memory/ })
+  assert.equal((await db.query(`insert into t values ${list(30_000, (i) => `(${i},'a')`)}`)).rowCount, 30_000)
+  assert.equal((await db.query('insert into t values (0, $1)', ['x'.repeat(4e6)])).rowCount, 1)
+  assert.ok(peakMiB() <= 512, `${peakMiB()} MiB`)
+})
+
+test('the smallest node writes, analyzes and aggregates more than it can hold', onLinux, async (t) => {
+  const { db } = await serve(t, 256)
+  await db.query(`create table event as select n, n % 50 as tenant from generate_series(1, 1000000) n;
+    create table page as select n, repeat(md5(n::text), 30) as body from generate_series(1, 30000) n; analyze`)
+  const { rows } = await db.query(
+    'select tenant, percentile_disc(0) within group (order by n) as least from event group by 1 order by 1 offset 48',
+  )
+  assert.deepEqual(rows, [
+    { tenant: 48, least: 48 },
+    { tenant: 49, least: 49 },
+  ])
+  const statistics = await db.query("select n_distinct from pg_stats where tablename = 'page' and attname = 'body'")
+  assert.deepEqual(statistics.rows, [{ n_distinct: -1 }])
+})

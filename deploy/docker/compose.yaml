@@ -16,7 +16,7 @@ x-environment: &environment
 
 x-node: &node
   <<: *container
-  command: [lattice-member, --config, /etc/lattice/node/node.json, --memory, 1GiB]
+  command: [lattice-member, --config, /etc/lattice/node/node.json]
   mem_limit: 2g
   healthcheck:
     test: [CMD, node, -e, "fetch('https://127.0.0.1:7480/readyz').then((r) => process.exit(r.ok ? 0 : 1))"]

@@ -68,7 +68,7 @@ spec:
       containers:
         - name: lattice
           image: latticedb:local
-          command: [lattice-member, --config, /etc/lattice/node/node.json, --memory, 1GiB]
+          command: [lattice-member, --config, /etc/lattice/node/node.json]
           # AWS_REGION, and the keys unless the pod has a role.
           envFrom:
             - secretRef: { name: lattice-s3, optional: true }

@@ -33,7 +33,7 @@ program
   .option('--config <file>', 'JSON configuration file; flags override it')
   .option('--init <file>', 'SQL script to run once, if the database is empty')
   .option('--engine <name>', 'lsm (default), sqlite, rocksdb or lmdb')
-  .option('--memory <size>', 'memory budget, such as 4GiB (default: a third of the machine or container)')
+  .option('--memory <size>', 'memory budget, such as 4GiB (default: set by the container, or a third of the machine)')
   .option('--compaction <strategy>', 'leveled (default) or size-tiered')
   .option('--key-file <file>', 'master key for encryption at rest: 32 random bytes')
   .option('--key-command <command>', 'shell command that prints the master key')

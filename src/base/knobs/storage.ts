@@ -24,7 +24,7 @@ export const storageKnobs = {
   rowCacheSegmentBytes: threshold(256 << 10, 1024),
   /** An index scan's longer lists of row keys bypass the row cache. */
   maxCachedFetchRows: threshold(256, 2),
-  /** Block size of an external sort's runs. */
+  /** Block size of an external sort's runs. A small memory budget lowers it. */
   sortedRunBlockBytes: threshold(128 * 1024, 256),
   /** The largest buffer of an external sort. */
   maxSortBufferBytes: threshold(32 << 20, 16_384),

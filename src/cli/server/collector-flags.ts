@@ -10,12 +10,12 @@ import { isSmall, smallBudgetBytes } from './small-budget.ts'
 const manyConnections = 2_000
 
 /**
- * V8 collects the whole heap when it has grown by a factor between 1.1 and 4, and requests get a low one. A default budget
- * leaves two thirds of the machine free, so a large one can afford fewer pauses. 0 leaves the choice to V8.
+ * V8 collects the whole heap when it has grown by a factor between 1.1 and 4, and requests get a low one. A large budget
+ * can afford fewer pauses, and one that is no limit can sooner. 0 leaves the choice to V8.
  */
 function heapGrowthPercent(connections: number, budget: MemoryBudget): number {
   if (connections > manyConnections) return 10
-  return !budget.isExplicit && budget.total >= smallBudgetBytes ? 250 : 0
+  return budget.total >= (budget.isExplicit ? 2 : 1) * smallBudgetBytes ? 250 : 0
 }
 
 function smallBudgetFlags(total: number): string[] {
@@ -52,5 +52,7 @@ export function missingCollectorFlags(
 
 /** The last resort of a process that could not restart: Node does not promise that V8 obeys a late flag. */
 export function tuneCollector(connections: number, budget: MemoryBudget): void {
-  for (const flag of missingCollectorFlags(connections, budget)) setFlagsFromString(flag)
+  const atStartOnly = smallBudgetFlags(budget.total)
+  for (const flag of missingCollectorFlags(connections, budget))
+    if (!atStartOnly.includes(flag)) setFlagsFromString(flag)
 }

@@ -7,7 +7,9 @@ import { nodeIo } from '../../io/node/index.ts'
 import { nodeLog } from '../../io/node/node-log.ts'
 import { TcpSocket } from '../../io/node/node-network.ts'
 import type { Supervision } from '../../node/index.ts'
+import { serverBudget } from '../../node/index.ts'
 import { serveNode } from '../server/serve-node.ts'
+import { cpuWorkers } from '../server/small-budget.ts'
 import type { FromStore, StoreStart, ToStore } from './messages.ts'
 
 export async function runStore(): Promise<void> {
@@ -18,7 +20,8 @@ export async function runStore(): Promise<void> {
   if (!process.connected) process.exit(1)
   const [start] = (await once(process, 'message')) as [StoreStart]
   const link = new SupervisorLink(start)
-  const io = nodeIo({ log: nodeLog(start.config.log).child({ store: start.number }) })
+  const budget = serverBudget(nodeIo({ logLevel: 'silent' }), start.config.memory, start.stores)
+  const io = nodeIo({ log: nodeLog(start.config.log).child({ store: start.number }), workers: cpuWorkers(budget) })
   try {
     await serveNode(start.config, { io, stop: link.stop, supervision: link, onReady: () => link.ready() })
   } catch (error) {

@@ -185,7 +185,7 @@ const schema = v.strictObject({
     }),
     {},
   ),
-  /** `total` is the [memory budget](../../../docs/operating/running.md#memory), by default a third of the machine or container. `cache` replaces the block cache's share of it. */
+  /** `total` is the [memory budget](../../../docs/operating/running.md#memory), by default set by the container's limit, or else a third of the machine. `cache` replaces the block cache's share of it. */
   memory: v.optional(v.strictObject({ total: v.optional(bytes), cache: v.optional(bytes) }), {}),
 })
 

@@ -6,7 +6,7 @@
  * Input that is already in order is not sorted, and forms one run.
  */
 
-import { knobs, type MemoryAccount } from '../../base/index.ts'
+import { knobs, type MemoryAccount, type MemoryBudget } from '../../base/index.ts'
 import { copyBytes, copyWords } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import type { Slab } from '../engine.ts'
@@ -21,9 +21,16 @@ export interface SortSpace {
   readonly spill: SpillSpace | undefined
   /** Runs stay in memory while it has room. */
   readonly memory: MemoryAccount
+  readonly budget?: MemoryBudget | undefined
 }
 
 const firstBufferBytes = 4096
+
+/** A merge holds two blocks of every run. So a small budget, whose runs are many, has small blocks and a floor for its buffers. */
+const blockBytes = ({ budget }: SortSpace): number =>
+  Math.min(knobs.sortedRunBlockBytes, Math.floor((budget?.transactions ?? Number.POSITIVE_INFINITY) / 1024))
+const defaultBufferBytes = ({ memory, budget }: SortSpace): number =>
+  Math.min(knobs.maxSortBufferBytes, Math.max(memory.limit / 16, budget?.isExplicit ? 2 << 20 : 0))
 
 interface Sorted {
   readonly sorted: Uint8Array
@@ -83,7 +90,7 @@ export class ExternalSorter {
   #isFilling = true
   #closed = false
 
-  constructor(space: SortSpace, bufferBytes = Math.min(knobs.maxSortBufferBytes, space.memory.limit / 16)) {
+  constructor(space: SortSpace, bufferBytes = defaultBufferBytes(space)) {
     this.#space = space
     this.#bufferBytes = Math.floor(bufferBytes)
   }
@@ -260,7 +267,7 @@ export class ExternalSorter {
       const file = this.#keeps(records) ? undefined : (this.#file ??= new SpillFile(this.#space.spill!))
       const position = await file?.write(records)
       if (!ascends || !this.#canExtend) this.runs.push(new SortedRun())
-      this.runs.at(-1)!.extend(records, file, position)
+      this.runs.at(-1)!.extend(records, file, position, blockBytes(this.#space))
       this.runs.at(-1)!.filter = filter
       this.#canExtend = ascends
       if (file !== undefined) this.#recycle(records)

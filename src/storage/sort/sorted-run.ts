@@ -58,13 +58,13 @@ export class SortedRun {
   }
 
   /** Adds sorted records that follow the run's. It keeps their memory, unless they are at `position` in `file`. */
-  extend(records: Uint8Array, file?: SpillFile, position = 0): void {
+  extend(records: Uint8Array, file?: SpillFile, position = 0, blockBytes: number = knobs.sortedRunBlockBytes): void {
     const { bytes, view } = slabOf(records)
     const keyAt = (at: number): Uint8Array => copyOf(bytes, at + recordHeader, at + recordHeader + view.getUint16(at))
     this.file ??= file
     const block: Extent = { end: 0, last: 0, count: 0 }
     for (let start = 0; start < bytes.length; start = block.end) {
-      measure(view, Math.min(bytes.length, start + knobs.sortedRunBlockBytes), block)
+      measure(view, Math.min(bytes.length, start + blockBytes), block)
       const { end, count } = block
       const slab = file === undefined ? slabOf(bytes.subarray(start, end)) : undefined
       this.blocks.push({ firstKey: keyAt(start), length: end - start, count, slab, position: position + start })

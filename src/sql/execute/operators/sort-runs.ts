@@ -54,7 +54,10 @@ export class SortRuns extends BatchOperator {
     this.needed = new Set(registers)
     // The rows have exceeded work_mem, so none stays in memory.
     const memory = new MemoryAccount(0)
-    this.#sorter = new ExternalSorter({ io: store.io, spill: session.spill, memory }, knobs.spilledSortBufferBytes)
+    this.#sorter = new ExternalSorter(
+      { io: store.io, spill: session.spill, memory, budget: store.budget },
+      knobs.spilledSortBufferBytes,
+    )
     this.#serializer = new RowSerializer(types, true)
     this.#keys = keys.map((key) => {
       const column = registers.indexOf(key.register)

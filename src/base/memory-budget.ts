@@ -12,6 +12,8 @@ export interface MemoryBudget {
   readonly isExplicit: boolean
   /** Decoded blocks, and the indexes and filters of SSTables. */
   readonly cache: number
+  /** The most that a server's cache takes while the other parts leave its process smaller than the total. */
+  readonly maxCache: number
   /** The size of one memtable. */
   readonly memtable: number
   /** Write sets and external sorts. */
@@ -49,6 +51,7 @@ export function divideMemory(total: number, isExplicit: boolean, cache?: number)
     plans: queries,
     isExplicit,
     cache: cache ?? rest,
+    maxCache: cache ?? Math.max(rest, Math.floor(bytes / 2)),
     memtable,
     transactions,
     queries,

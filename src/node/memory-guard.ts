@@ -54,7 +54,7 @@ export class MemoryGuard implements ResidentGuard {
     this.#leastResident = Math.min(this.#leastResident, resident)
     const isDue = resident - this.#leastResident > this.#headroom / 4 || now - this.#collectedAt > retryMicros
     if (resident <= this.#total - this.#headroom) this.#relax(resident)
-    else if (isDue) this.#reclaim(0)
+    else if (isDue && this.#reclaim(0) > this.#total - this.#headroom / 2) this.#reclaim(0)
   }
 
   makeRoom(bytes: number): boolean {

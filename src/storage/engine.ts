@@ -245,7 +245,7 @@ export interface Engine extends Resealable {
   liveKeys(span: Span): number
   /** Returns up to `parts` - 1 ascending keys that divide a bounded span evenly. Absent in engines without SSTables. */
   splitKeys?(span: Span, parts: number): Uint8Array[]
-  /** Keeps the block cache so many bytes below its size, down to a quarter. Absent in engines without SSTables. */
+  /** Keeps the block cache so many bytes below its size, down to a quarter, or above it if they are negative. Absent in engines without SSTables. */
   lendCache?(bytes: number): void
   /**
    * Divides the block cache among this thread and so many others. Absent in engines without SSTables.

@@ -7,7 +7,7 @@
  *   choose C, validate, register in flight, append      one synchronous step
  *   fsync … apply: visible = C, locks released, acknowledged
  */
-import { assert, DbError, HybridClock, maxTimestamp, type Timestamp } from '../base/index.ts'
+import { assert, DbError, HybridClock, type MemoryBudget, maxTimestamp, type Timestamp } from '../base/index.ts'
 import { stampSet, WriteSetBuilder, WriteSetReader, writeSetHeader } from '../encoding/index.ts'
 import type { Io } from '../io/index.ts'
 import type { Parts, Replica, StateMachine } from '../replication/index.ts'
@@ -51,6 +51,11 @@ export class StandaloneStore extends StoreState implements TransactionStore, Sta
     this.history = new NodeHistory(io, engine, () => this.visible)
     this.feed = new StoreFeed(this, standaloneSource(this))
     this.#nextTransactionId = io.clock.wallMicros()
+  }
+
+  override adopt(budget: MemoryBudget | undefined): void {
+    super.adopt(budget)
+    this.history.recent.fitInto(this.memory.limit / 8)
   }
 
   wallMicros(): number {

@@ -11,6 +11,6 @@ const settings = (mmap, trim, arenas) => ({
 })
 
 test("a small budget replaces the launcher's malloc settings, and keeps the user's", () => {
-  assert.deepEqual(withSmallAllocator(settings('1048576', '4194304', '8')), settings('131072', '1048576', '2'))
-  assert.deepEqual(withSmallAllocator(settings('65536', undefined, '3')), settings('65536', '1048576', '3'))
+  assert.deepEqual(withSmallAllocator(settings('1048576', '4194304', '8'), 2 ** 30), settings('131072', '1048576', '2'))
+  assert.deepEqual(withSmallAllocator(settings('65536', undefined, '3'), 2 ** 28), settings('65536', '1048576', '3'))
 })

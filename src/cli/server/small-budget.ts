@@ -3,22 +3,23 @@ import type { MemoryBudget } from '../../base/index.ts'
 
 /** Below this budget, the defaults' garbage and free lists take too large a part. */
 export const smallBudgetBytes = 2 * 1024 ** 3
+const tinyBudgetBytes = smallBudgetBytes / 4
 
 export const isSmall = ({ isExplicit, total }: MemoryBudget): boolean => isExplicit && total < smallBudgetBytes
 
 /** Returns the most CPU workers, or undefined for the default. Each has a heap of its own. */
 export function cpuWorkers(budget: MemoryBudget): number | undefined {
-  return !isSmall(budget) ? undefined : budget.total < smallBudgetBytes / 4 ? 1 : 2
+  return !isSmall(budget) ? undefined : budget.total < tinyBudgetBytes ? 1 : 2
 }
 
 /**
  * Replaces the launchers' defaults, and keeps the user's values. The low threshold gives each large buffer a mapping of its own,
  * which returns to the system when it is freed.
  */
-export function withSmallAllocator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+export function withSmallAllocator(env: NodeJS.ProcessEnv, total: number): NodeJS.ProcessEnv {
   const small = { ...env }
   for (const [name, launched, value] of [
-    ['MALLOC_MMAP_THRESHOLD_', '1048576', '131072'],
+    ['MALLOC_MMAP_THRESHOLD_', '1048576', total < tinyBudgetBytes ? '32768' : '131072'],
     ['MALLOC_TRIM_THRESHOLD_', '4194304', '1048576'],
     ['MALLOC_ARENA_MAX', env.LATTICE_DEFAULT_ARENAS, '2'],
   ] as const)
@@ -33,5 +34,5 @@ export function restartWithFlags(missing: readonly string[], budget: MemoryBudge
   if (missing.length === 0 || process.channel || process.platform === 'win32' || !execArgv.includes('--expose-gc'))
     return
   const command = [execPath, ...execArgv, ...missing, ...argv.slice(1)]
-  process.execve?.(execPath, command, isSmall(budget) ? withSmallAllocator(env) : env)
+  process.execve?.(execPath, command, isSmall(budget) ? withSmallAllocator(env, budget.total) : env)
 }

@@ -39,6 +39,10 @@ export class RecentWrites {
   #chunk = noBytes
   #chunkUsed = 0
 
+  fitInto(bytes: number): void {
+    this.maxBytes = Math.min(this.maxBytes, bytes)
+  }
+
   /** @param newest at or above every version in the engine */
   start(newest: Timestamp): void {
     if (this.#entries !== undefined) return

@@ -419,6 +419,7 @@ export class ClusterStore extends StoreState implements TransactionStore {
 
   override adopt(budget: MemoryBudget | undefined): void {
     super.adopt(budget)
+    this.history.recent.fitInto(this.memory.limit / 8)
     this.machine.maxKeptBytes = Math.min(knobs.keptChunkBytes, this.memory.limit / 8)
     this.host.logCache.memory.limit = Math.min(knobs.nodeLogCacheBytes, this.memory.limit / 8)
   }

@@ -5,7 +5,7 @@ import type { EntryBatch, Slab } from '../../../storage/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { Arena, ascending } from '../vector/arena.ts'
-import type { Batch } from '../vector/batch.ts'
+import { type Batch, Selection } from '../vector/batch.ts'
 import { RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import { entryPosition, StoredBatch, type StoredRows } from '../vector/stored-batch.ts'
@@ -30,6 +30,8 @@ export abstract class BatchedScan extends TableScan {
   /** The entries after `count`. */
   #rest = 0
   #arena: Arena | undefined
+  /** For a row that is tested alone. In the batch's arena, each would keep arrays of a whole batch's size. */
+  #rowArena: Arena | undefined
   /** For `next`: over the batch's columns, or else over the positions of its entries. */
   #rows: RowCursor | undefined
   #positions: readonly number[] | undefined
@@ -81,6 +83,7 @@ export abstract class BatchedScan extends TableScan {
   /** To be called by `close`. */
   protected endBatches(): void {
     this.#arena?.release()
+    this.#rowArena?.release()
     this.#rows?.start()
     this.batch = this.#positions = this.#untested = this.#outer = undefined
   }
@@ -105,6 +108,7 @@ export abstract class BatchedScan extends TableScan {
     const arena = (this.#arena ??= new Arena())
     const filter = this.options.batch!
     for (;;) {
+      this.#rowArena?.advance()
       if (this.#untested === undefined) {
         arena.advance()
         const step = this.at < this.count ? ROW : this.refill(x)
@@ -136,7 +140,7 @@ export abstract class BatchedScan extends TableScan {
       this.#singles = this.#tries
       this.#tries *= 4
     }
-    const row = rows.slice(0, 1)
+    const row = new Selection(rows, ascending, 1, (this.#rowArena ??= new Arena()))
     // The filter also uses the registers of its subqueries, which may be suspended.
     const own = [...this.options.filterUses].filter((register) => this.#columns!.has(register))
     const passes = this.options.filter!(new RowLoader(row, own).load(x, 0)) === true

@@ -125,14 +125,21 @@ export class NodeMemory {
   }
 
   /**
-   * The process needs so many more bytes for memory that no account sees, or fewer if they are negative. The cache gives them up
-   * first, then transactions and plans, each down to a quarter.
+   * The process needs so many more bytes for memory that no account sees. The cache gives them up first, then transactions and plans,
+   * each down to a quarter. Negative bytes go back in reverse, and the cache may then exceed its share.
    */
   noteExcess(bytes: number): void {
-    if (bytes <= 0 && this.#excessBytes === 0) return
-    const { budget, memory } = this.#store
+    const { budget, memory, engine } = this.#store
+    const least = budget!.cache - budget!.maxCache
+    if (bytes <= 0 && this.#excessBytes === least) return
     const [ofCache, ofOthers] = [0.75 * budget!.cache, budget!.transactions + this.#planBytes]
-    this.#excessBytes = Math.max(0, Math.min(this.#excessBytes + bytes, ofCache + 0.75 * ofOthers))
+    if (bytes > 0 && engine.lendCache !== undefined) {
+      // Space that the cache has not filled frees nothing.
+      const { blockCacheBytes, indexBytes = 0 } = engine.stats()
+      const unfilled = budget!.cache - this.#borrowedBytes - blockCacheBytes - indexBytes
+      this.#excessBytes = Math.max(this.#excessBytes, Math.min(unfilled, ofCache))
+    }
+    this.#excessBytes = Math.max(least, Math.min(this.#excessBytes + bytes, ofCache + 0.75 * ofOthers))
     const kept = 1 - Math.max(0, this.#excessBytes - ofCache) / ofOthers
     memory.limit = Math.floor(kept * budget!.transactions)
     this.plans.limit = Math.floor(kept * this.#planBytes)
@@ -140,11 +147,16 @@ export class NodeMemory {
     this.changed()
   }
 
+  /** The bytes of the cache's share that sessions hold. */
+  get #borrowedBytes(): number {
+    return Math.max(0, this.used - this.#store.budget!.queries)
+  }
+
   /** Call it after a charge or a release. */
   changed(): void {
     if (this.#counters !== undefined) publish(this.#counters, this.#thread, this.sessions.used)
     const { budget, engine } = this.#store
-    if (budget !== undefined) engine.lendCache?.(Math.max(0, this.used - budget.queries) + this.#excessBytes)
+    if (budget !== undefined) engine.lendCache?.(this.#borrowedBytes + this.#excessBytes)
     if (!this.isScarce) return
     parsedForms.clear()
     this.onPressure()

@@ -101,6 +101,25 @@ test('deletions and index builds leave the entries of the row writer', async () 
   assert.deepEqual(failures(outcomes), [])
 })
 
+test('a batch is divided among table partitions, each of which tests its rows', async () => {
+  await using s = await server(small)
+  const parts = 'select tableoid::regclass::text, count(*), sum(n), sum(id) from t group by 1 order by 1'
+  const outcomes = await compare(s, [
+    `create table t (id serial, k int, n int) partition by list (k);
+      create table t0 partition of t for values in (0); create table rest partition of t default;
+      create table t1 partition of t for values in (1, 2) partition by range (n);
+      create table low partition of t1 for values from (0) to (500); create table high partition of t1 for values from (500) to (2000);
+      insert into t (k, n) select g % 4, g from generate_series(1, 900) g; ${parts}`,
+    'insert into t (k, n) select 1, g from generate_series(1500, 2100) g',
+    'insert into t0 (k, n) select g / 700, g from generate_series(1, 900) g',
+    `update t set id = -id where n % 3 = 0 returning tableoid::regclass::text, id; ${parts}`,
+    'update low set n = n + 100',
+    ['update t set k = 3 - k', false],
+    `delete from t where n % 2 = 0; ${parts}`,
+  ])
+  assert.deepEqual(failures(outcomes), ['23514', '23514', '23514'])
+})
+
 const wide = `create table t (id int primary key, k text not null, u int unique, m numeric, p numeric(12, 2), f float8, r float4, b bool, o oid,
     big int8, at timestamptz, d date, j jsonb, a int[], e mood, c char(3), v varchar(5), body text, check (u <> -7));
   create index on t (k desc, p) include (j); create index on t (lower(k), (100 / (id % 1000))) where id % 1000 > 0 and b;

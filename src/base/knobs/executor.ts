@@ -69,6 +69,8 @@ export const executorKnobs = {
   maxPlainSortRows: threshold(16, 1, 1e9),
   /** Up to this many rows that tie in a key are ordered by comparisons. */
   maxComparedTies: threshold(6, 1),
+  /** Fewer rows of a batch for one table partition are written one by one. */
+  minDividedBatchRows: threshold(12, 1),
   /** The size of a bucket from which the sorter distributes it again, instead of sorting by insertion. */
   maxInsertedKeys: threshold(24, 2, 64),
   /** Rows from which a sort of collated text ranks its characters for abbreviated keys. */

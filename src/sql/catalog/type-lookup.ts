@@ -37,6 +37,8 @@ export function classInput(type: Type): number {
 
 export class CatalogTypes implements TypeLookup {
   readonly #catalog: () => Catalog
+  /** The last type that depends on a relation. A trigger asks for it for each row. */
+  #lastRowType: WeakMap<Catalog, Type> | undefined
 
   constructor(catalog: () => Catalog) {
     this.#catalog = catalog
@@ -47,6 +49,8 @@ export class CatalogTypes implements TypeLookup {
       return withFolding(this, this.type(oid), localeOf(this.#catalog(), collation)!)
     const builtin = builtinTypes.get(oid)
     if (builtin !== undefined) return builtin
+    const last = this.#lastRowType?.get(this.#catalog())
+    if (last?.oid === oid) return last
     const descriptor = this.#catalog().type(oid)
     if (descriptor === undefined) throw new DbError('undefined_object', `type with OID ${oid} does not exist`)
     const innermost = this.#innermost(descriptor)
@@ -55,6 +59,7 @@ export class CatalogTypes implements TypeLookup {
     const type = this.#make(descriptor)
     // A composite type's columns are its relation's, which changes apart from the type and from those made of it.
     if (innermost.form !== 'composite') made.set(descriptor, { type, innermost })
+    else this.#lastRowType = new WeakMap([[this.#catalog(), type]])
     return type
   }
 
@@ -78,15 +83,12 @@ export class CatalogTypes implements TypeLookup {
       case 'multirange':
         return multirangeType(facts, () => this.type(d.range!) as RangeType)
       case 'composite':
-        return compositeType(
-          { ...facts, relation: d.relation! },
-          () =>
-            liveColumns(this.#catalog().relationOf(d.relation!).columns).map((c) => ({
-              name: c.name,
-              type: this.type(c.type, c.collation),
-              typmod: c.typmod,
-            })) as never,
-        )
+        return compositeType({ ...facts, relation: d.relation! }, () => {
+          // A type that gets the columns of another catalog must not be returned again.
+          if (!this.#lastRowType?.has(this.#catalog())) this.#lastRowType = undefined
+          const columns = liveColumns(this.#catalog().relationOf(d.relation!).columns)
+          return columns.map((c) => ({ name: c.name, type: this.type(c.type, c.collation), typmod: c.typmod })) as never
+        })
     }
   }
 }

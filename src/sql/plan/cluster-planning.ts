@@ -58,12 +58,11 @@ export function unbatchedCost(conditions: readonly { scope: PlanScope; expr: Exp
 const generators = /^(nextval|random|gen_random_\w+|gen_salt|uuid_generate_\w+|clock_timestamp|timeofday)$/
 
 /** Whether the expression takes the next value of a sequence, or makes a UUID. False outside a cluster. */
-export function generatesUniqueValues(scope: PlanScope, expr: Expr, mustAscend = false): boolean {
+export function generatesUniqueValues(scope: PlanScope, expr: Expr): boolean {
   const { clustered, context } = scope.builder
   if (!clustered || expr.kind !== 'func') return clustered && expr.kind === 'nextval'
-  if (expr.form === 'cast' || expr.form === 'implicit') return generatesUniqueValues(scope, expr.args[0], mustAscend)
-  const name = functionRow(context, expr.func)?.name ?? ''
-  return /^(nextval|uuidv7)$/.test(name) || (!mustAscend && /^(gen_random_uuid|uuid_generate_v4|uuidv4)$/.test(name))
+  if (expr.form === 'cast' || expr.form === 'implicit') return generatesUniqueValues(scope, expr.args[0])
+  return /^(nextval|gen_random_uuid|uuid_generate_v4|uuidv[47])$/.test(functionRow(context, expr.func)?.name ?? '')
 }
 
 /** Guards a call of a volatile function. */
@@ -73,6 +72,7 @@ export function volatileCall(scope: PlanScope, call: Expr, name: string, given: 
   scope.builder.callsNextval ||= name === 'nextval'
   let kind: Volatility = generators.test(name) ? 'generator' : /^(currval|lastval)$/.test(name) ? 'currval' : 'effect'
   if ('func' in call && scope.builder.context.names.catalog.function(call.func) !== undefined) kind = 'routine'
+  scope.builder.callsCurrval ||= kind === 'currval'
   scope.builder.callsVolatileRoutine ||= kind === 'routine'
   const compute = kind === 'effect' || (name === 'nextval' && !scope.query.modify) ? counted(scope, name, given) : given
   if (!scope.builder.clustered) return compute

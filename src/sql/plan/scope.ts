@@ -93,6 +93,7 @@ export class PlanBuilder {
   /** In a cluster: it calls a volatile function that does more than generate a value. */
   hasEffects = false
   callsNextval = false
+  callsCurrval = false
   callsVolatileRoutine = false
   /** Counts the calls that a dry run may make ahead of their row. */
   drawSites = 0

@@ -1,6 +1,6 @@
 /**
- * Random writes that are long enough for the batch writer, on a table with a random choice of defaults, generated columns, triggers and
- * policies. Some row may fail. The script's answer has the error, the returned rows, the table, the triggers' calls and the sequence.
+ * Random writes that are long enough for the batch writer, on a table with a random choice of defaults, generated columns, triggers,
+ * policies and partitions. Some row may fail. The script's answer has the error, the returned rows, the table, the triggers' calls and the sequence.
  */
 import type { Draw } from './random.ts'
 
@@ -8,9 +8,9 @@ const rows = 1100
 
 function definition(draw: Draw): string[] {
   const maybe = (sql: string): string => (draw.chance(0.5) ? sql : '')
+  const isPartitioned = draw.chance(0.35)
   const id = draw.of([
-    'serial primary key',
-    'int generated always as identity unique',
+    ...(isPartitioned ? [] : ['serial primary key', 'int generated always as identity unique']),
     'serial',
     'serial check (id > 0)',
   ])
@@ -22,7 +22,11 @@ function definition(draw: Draw): string[] {
     `create function noted() returns trigger language plpgsql as $$ begin
       insert into calls (what) values (concat_ws(' ', tg_name, tg_op, old.code, old.twice, new.id, new.twice)); return coalesce(new, old); end $$`,
     `create table t (id ${id}, code text not null unique, n int check (n <> -1), token uuid ${maybe('default gen_random_uuid()')},
-      twice int ${maybe('generated always as (2 * n) stored')})`,
+      twice int ${maybe('generated always as (2 * n) stored')}) ${isPartitioned ? 'partition by range (code)' : ''}`,
+    isPartitioned
+      ? `create table low partition of t for values from ('c') to ('c2'); create table rest partition of t default;
+        create table high partition of t for values from ('c2') to ('c7')`
+      : '',
     maybe('create index on t (twice) where n % 2 = 0'),
     `insert into t (code, n) select 'c' || g, g from source order by g; analyze t`,
     trigger('a', 'after insert or update or delete on t for each row'),

@@ -49,17 +49,41 @@ test('each kind of write takes a round trip for a full batch, and hardly any row
   for (const mock of written) assert.ok(mock.callCount() < 30, `${mock.callCount()} single rows`)
 })
 
-test('generated values are inserted in batches, each drawn once, also below the last key', async (t) => {
+test('generated values and secondary arbiters are written in batches, and each value is drawn once', async (t) => {
   const [cluster, db] = await start(t)
-  await db.query('create table s (id serial primary key, ref uuid default gen_random_uuid(), n int)')
-  const insert = 'insert into s (n) select id from t'
-  const { mock } = t.mock.method(RowWriter.prototype, 'put')
-  const trips = await countTrips(cluster, () => db.query(insert))
-  assert.ok(trips <= 25 && mock.callCount() <= 1, `${trips} round trips, ${mock.callCount()} single rows`)
-  await db.query('insert into s values (1000000, null, 0)')
-  await db.query(insert)
-  const drawn = 'select array[max(id), count(distinct ref)::int, sum((id - n) % 5000)::int] from s where n > 0'
+  await db.script(`create table s (id serial primary key, ref uuid default gen_random_uuid(), n int);
+    create table u (id uuid primary key default gen_random_uuid(), serial serial, n int unique, hits int default 0)`)
+  const written = (['put', 'update'] as const).map((name) => t.mock.method(RowWriter.prototype, name).mock)
+  for (const sql of [
+    'insert into s (n) select id from t',
+    'insert into s select 1000000, null, 0 from t limit 1; insert into s (n) select id from t',
+    'insert into u (n) select id * 2 from t',
+    'insert into u (n) select id from t on conflict (n) do update set hits = u.hits + 1',
+  ]) {
+    const trips = await countTrips(cluster, () => db.script(sql))
+    assert.ok(trips <= 30, `${trips} round trips: ${sql}`)
+  }
+  for (const mock of written) assert.ok(mock.callCount() < 30, `${mock.callCount()} single rows`)
+  const drawn = 'select array[max(id), count(distinct ref), sum((id - n) % 5000)]::int[] from s where n > 0'
   assert.deepEqual(await one(db, drawn), [2 * rows, 2 * rows, 0])
+  const upserted = 'select array[count(*), sum(hits), max(serial)]::int[] from u'
+  assert.deepEqual(await one(db, upserted), [1.5 * rows, rows / 2, 2 * rows - 1])
+  const returned = await db.query("insert into s (n) select id from t returning id - currval('s_id_seq') as ahead")
+  assert.ok(returned.rows.every(({ ahead }) => Number(ahead) === 0))
+})
+
+test('an upsert on a secondary arbiter rechecks the rows whose entries have changed since its snapshot', async (t) => {
+  const [cluster, db, other] = await start(t)
+  await using holder = await other.begin()
+  await holder.script(`update t set code = 0 where id = 100; update t set code = 100, n = 10 where id = 4000;
+    delete from t where id = 200; insert into t values (9000, 20, 5001)`)
+  const upserted = db.query(`insert into t select -g, 0, g from generate_series(1, ${rows + 1}) g
+    on conflict (code) do update set n = t.n + 1`)
+  await cluster.advance('1s')
+  await holder.commit()
+  assert.equal((await upserted).rowCount, rows + 1)
+  const changed = "select string_agg(concat_ws(' ', id, n, code), ', ' order by id) from t where n <> 1"
+  assert.equal(await one(db, changed), '-4000 0 4000, -200 0 200, 100 0 0, 4000 11 100, 9000 21 5001')
 })
 
 test('rows that the batch writer declines or never sees are prefetched too', async (t) => {

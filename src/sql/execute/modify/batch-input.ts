@@ -12,7 +12,7 @@ import { BatchLocks, type KeyNeed } from './batch-locks.ts'
 import { unlessFailing } from './batch-rows.ts'
 import type { BatchWrite, RowKeys } from './batch-writer.ts'
 import type { Modify, ModifyOptions } from './modify.ts'
-import type { Writing } from './row-writer.ts'
+import type { RowWriter, Writing } from './row-writer.ts'
 
 /** Prepares the writing of one of the input's batches. It has no effects, and throws the error of any row. */
 export type BatchPlan = (batch: Batch) => BatchWrite
@@ -22,14 +22,14 @@ export function loading(
   x: Execution,
   batch: Batch,
   registers: readonly number[],
-  { write, needs }: BatchWrite,
+  { write, needs, read }: BatchWrite,
 ): BatchWrite {
   const loader = new RowLoader(batch, registers)
   const loadAndWrite: BatchWrite['write'] = (row) => {
     loader.load(x, row)
     return write(row)
   }
-  return { write: loadAndWrite, needs }
+  return { write: loadAndWrite, needs, read }
 }
 
 /** Returns the keys of a batch's rows. A scan's are copied from its entries, one at a time. */
@@ -81,9 +81,9 @@ export class BatchInput {
   #isPrefetching = false
 
   /** @param modify its input is open. If that has no batches, its rows are collected */
-  constructor(x: Execution, modify: Modify<ModifyOptions>, plan: BatchPlan) {
+  constructor(x: Execution, modify: Modify<ModifyOptions>, writer: RowWriter, plan: BatchPlan) {
     const { input, options } = modify
-    const { batchRows, unordered } = options.writer!.options
+    const { batchRows, unordered } = writer.options
     const reader = new BatchReader(input, options.uses, () => false)
     const readsTables = unordered.length > 0 || options.returning?.some(({ suspends }) => suspends) === true
     this.#registers = [...options.uses.intersection(input.produced())]
@@ -91,10 +91,7 @@ export class BatchInput {
     this.#plan = plan
     this.#batchRows = batchRows
     this.#modify = modify
-    // A dry run would compute late columns (late-columns.ts) a second time.
-    const hasLate = options.expressions?.some((one) => one !== undefined && one.term === undefined) === true
-    const dryRun = (y: Execution, row: number) => (hasLate ? undefined : modify.dryRun(this.#load(y, row)))
-    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, dryRun, readsTables)
+    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, (y, row) => modify.dryRun(this.#load(y, row)), readsTables)
   }
 
   /** Moves to the next row. */
@@ -103,14 +100,16 @@ export class BatchInput {
       const step = this.#nextBatch(x)
       if (step !== ROW) return step
     }
-    const step = this.#locks?.before(x, this.#row) ?? ROW
+    let step = this.#write?.read?.() ?? ROW
+    if (step === ROW) step = this.#locks?.before(x, this.#row) ?? ROW
     this.#isPrefetching = step !== ROW
     return step
   }
 
   #nextBatch(x: Execution): Step {
     this.close()
-    const isWhole = this.#batchRows >= knobs.minWriteBatchRows && x.tx.isRemote('lock')
+    const isDivided = this.#modify.options.writer === undefined
+    const isWhole = this.#batchRows >= knobs.minWriteBatchRows && (isDivided || x.tx.isRemote('lock'))
     const step = nextWriteBatch(x, this.#input, isWhole ? knobs.prefetchWindowRows : this.#batchRows)
     if (step !== ROW) return step
     const batch = (this.#batch = this.#input.batch!)

@@ -30,7 +30,7 @@ export class BatchLocks {
    * @param dryRun for a row of the batch
    * @param needsMore the rows are known to read other keys than the announced ones
    */
-  constructor({ tx }: Execution, dryRun: (x: Execution, row: number) => DryRun | undefined, needsMore: boolean) {
+  constructor({ tx }: Execution, dryRun: (x: Execution, row: number) => DryRun, needsMore: boolean) {
     this.#prefetcher = tx.prefetcher({ locking: true, isEager: true, dryRun })!
     this.#needsMore = needsMore
   }

@@ -7,6 +7,7 @@ import type { Batch } from '../vector/batch.ts'
 import { evaluate, filterIfReady } from '../vector/evaluate.ts'
 import type { Expression } from '../vector/term.ts'
 import { constantVector } from '../vector/vector.ts'
+import { boxing } from './batch-entries.ts'
 import type { RowWriter } from './row-writer.ts'
 import { assignsAny } from './write-inputs.ts'
 import type { GeneratedColumn } from './writer-options.ts'
@@ -32,8 +33,9 @@ export function computedAhead({ options: { checks, generated, indexes } }: RowWr
 
 /** Whether the table's constraints and derived values can be computed for a batch of new rows. */
 export function completesBatches(writer: RowWriter): boolean {
-  const { access, belongs } = writer.options
-  return (access.tableLayout ?? belongs) === undefined && computedAhead(writer).every(({ term }) => term !== undefined)
+  const { access, belongs, partitionColumns } = writer.options
+  if (access.tableLayout !== undefined || (belongs !== undefined && partitionColumns === undefined)) return false
+  return computedAhead(writer).every(({ term }) => term !== undefined)
 }
 
 /** @param assigned the columns of a SET list, or undefined for new rows */
@@ -58,11 +60,11 @@ export function withGenerated(x: Execution, writer: RowWriter, rows: Batch, assi
 }
 
 /**
- * Returns 1 for each row that may violate a NOT NULL or CHECK constraint.
+ * Returns 1 for each row that may violate a NOT NULL, CHECK or partition constraint.
  * @param late see `Insertion.late`
  */
 export function violations(x: Execution, writer: RowWriter, rows: Batch, late: readonly number[] = []): Uint8Array {
-  const { access, registers, checks } = writer.options
+  const { access, registers, checks, belongs, partitionColumns } = writer.options
   const { count, arena } = rows
   const found = arena.flags().fill(0, 0, count)
   for (const column of access.descriptor.columns) {
@@ -70,6 +72,11 @@ export function violations(x: Execution, writer: RowWriter, rows: Batch, late: r
     const isRequired = isKnown && (column.notNull || rejectsNull(column))
     const nulls = isRequired ? rows.column(registers[column.number - 1]).nullFlags(arena) : noNulls
     if (nulls !== noNulls) for (let i = 0; i < count; i++) found[i] |= nulls[i]
+  }
+  if (partitionColumns?.some((n) => late.includes(n))) return found.fill(1, 0, count)
+  if (partitionColumns !== undefined) {
+    const valuesOf = boxing(writer, rows, partitionColumns)
+    for (let i = 0; i < count; i++) if (!belongs!(x, valuesOf(i))) found[i] = 1
   }
   const whole = withTableOid(writer, rows)
   for (const { expression } of checks) {

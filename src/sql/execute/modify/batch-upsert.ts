@@ -2,7 +2,7 @@
  * INSERT … ON CONFLICT for a batch. The keys of one arbiter index are looked up without locks, and the rows that exist become a batch
  * of their own. The batch writer then inserts or updates each row in order, and declines it if the lookup is out of date.
  */
-import { END, knobs, ROW, WAIT } from '../../../base/index.ts'
+import { END, knobs, ROW, type Step, WAIT } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { forNoKeyUpdate } from '../../../transaction/index.ts'
@@ -21,6 +21,7 @@ import { unlessFailing, violations, withGenerated } from './batch-rows.ts'
 import { type BatchWrite, batchInsertion, batchUpdate, type Insertion, primaryKeys } from './batch-writer.ts'
 import type { Insert, InsertOptions } from './modify.ts'
 import type { CompiledIndex } from './row-writer.ts'
+import { isUnconstrained } from './write-inputs.ts'
 
 /** The outcomes of a lookup, besides the row's position among the existing ones. */
 const absent = -1
@@ -44,6 +45,9 @@ interface Lookups {
   readonly proposed: Int32Array
   readonly starts: Int32Array
 }
+
+/** The key of the row that has a proposed row's entry at the snapshot, or null. If that row is unchanged, it still has the entry. */
+type Owner = Uint8Array | null
 
 /** Writes a row's key in the arbiter. Returns false if the row can have no conflict there, and undefined to decline it. */
 type KeyWriter = (row: number) => boolean | undefined
@@ -71,8 +75,14 @@ export function batchUpsert(x: Execution, statement: Insert, inserting: Insertio
   const tests = [...computed, ...[...(found ?? []), ...(policies ?? [])].map(({ test }) => test)]
   const unknown = [rowKey, tableoid, xmax, ...late.map((n) => excluded[n - 1])]
   const arbiter = arbiterOf(statement.options, late)
-  // A remote row could not be locked ahead, because only its entry tells its key.
-  if (arbiter === undefined || (arbiter !== 'primary' && tx.isRemote()) || !writer.conflictsByKey) return undefined
+  if (arbiter === undefined || !writer.conflictsByKey) return undefined
+  // A remote row is locked ahead, and only its entry tells its key. That is read at the snapshot.
+  const findsOwners = arbiter !== 'primary' && tx.isRemote()
+  // The row writer takes each row whose unique key changes, and its dry runs would request the same locks again.
+  const changesKey = (n: number, i: number): boolean =>
+    expressions[i].term?.register !== excluded[n - 1] &&
+    writer.options.indexes.some((index) => index.inputs.includes(n) && !isUnconstrained(index))
+  if (findsOwners && (tx.isolation === 'serializable' || columns.some(changesKey))) return undefined
   if (xmin !== undefined || computed.some(({ term }) => term === undefined)) return undefined
   if (tests.some(({ uses }) => unknown.some((register) => register !== undefined && uses.has(register))))
     return undefined
@@ -85,7 +95,23 @@ export function batchUpsert(x: Execution, statement: Insert, inserting: Insertio
   /** Limit: `tuples` holds about as much as a collected batch. */
   const [arena, key, tuples] = [new Arena(), new ByteWriter(64), new ByteWriter(256)]
 
-  const lookUp = (rows: Batch, from: number, writeKey: KeyWriter): Lookups => {
+  /** Completes the list of the rows' owners: ROW or WAIT. */
+  const findOwners = (owners: Owner[], count: number, writeKey: KeyWriter): Step => {
+    while (owners.length < count) {
+      const entry = writeKey(owners.length) ? key.copy() : undefined
+      if (entry !== undefined && tx.want(entry))
+        for (let row = owners.length + 1; row < count; row++) if (writeKey(row)) tx.want(key.copy())
+      const step = entry === undefined ? END : tx.get(entry)
+      if (step === WAIT) {
+        x.blocker = tx.blocker
+        return WAIT
+      }
+      owners.push(step === ROW ? writer.rowKey(tx.found.slab.bytes, tx.found.valueStart, tx.found.valueEnd) : null)
+    }
+    return ROW
+  }
+
+  const lookUp = (rows: Batch, from: number, writeKey: KeyWriter, owners: readonly Owner[]): Lookups => {
     arena.release()
     tuples.reset()
     const [outcomes, proposed, starts] = [arena.integers(), arena.integers(), arena.integers()]
@@ -93,14 +119,14 @@ export function batchUpsert(x: Execution, statement: Insert, inserting: Insertio
     let end = from
     for (; end < rows.count && tuples.length < knobs.maxBatchValueBytes; end++) {
       const hasKey = writeKey(end)
-      let copy = hasKey ? key.copy() : undefined
-      let step = hasKey === undefined ? undefined : hasKey ? tx.getLatest(copy!) : END
-      if (step === ROW && arbiter !== 'primary') {
+      let copy = findsOwners ? owners[end] : hasKey ? key.copy() : null
+      let step = hasKey === undefined ? undefined : copy === null ? END : tx.getLatest(copy)
+      if (step === ROW && arbiter !== 'primary' && !findsOwners) {
         copy = writer.rowKey(tx.found.slab.bytes, tx.found.valueStart, tx.found.valueEnd)
         step = tx.getLatest(copy)
       }
       outcomes[end] = step === END ? absent : declined
-      if (step === WAIT) return { end: end + 1, outcomes, keys, proposed, starts }
+      if (step === WAIT) return { end: Math.max(end, from + 1), outcomes, keys, proposed, starts }
       if (step !== ROW || foundHasLargeValues(tx.found)) continue
       proposed[keys.length] = end
       starts[keys.length] = tuples.length
@@ -158,18 +184,21 @@ export function batchUpsert(x: Execution, statement: Insert, inserting: Insertio
     const [insert, writeKey] = [insertion(rows), keyWriter(rows)]
     let lookups: Lookups | undefined
     let write: BatchWrite['write'] | undefined
+    const owners: Owner[] = []
     const needs = (row: number): KeyNeed[] =>
-      insert.needs(row).map((one, i) => (i === 0 ? { ...one, use: 'upsert' } : one))
+      owners[row]
+        ? [{ key: owners[row], mode: forNoKeyUpdate, use: 'upsert' }]
+        : insert.needs(row).map((one, i) => (i === 0 && !findsOwners ? { ...one, use: 'upsert' } : one))
     const upsert: BatchWrite['write'] = (row) => {
       // The statement that wrote a staged key is known only just after its lookup.
       if (tx.overlay.staged(access.descriptor.storage) !== undefined) return undefined
       if (lookups === undefined || row >= lookups.end) {
-        lookups = lookUp(rows, row, writeKey)
+        lookups = lookUp(rows, row, writeKey, owners)
         write = lookups.keys.length === 0 ? undefined : unlessFailing(() => resolve(rows, lookups!))
       }
       const outcome = lookups.outcomes[row]
       return outcome === absent ? insert.write(row) : outcome === declined ? undefined : write?.(outcome)
     }
-    return { write: upsert, needs }
+    return { write: upsert, needs, read: findsOwners ? () => findOwners(owners, rows.count, writeKey) : undefined }
   }
 }

@@ -5,7 +5,7 @@
  * A row that would wait for a lock, has changed since the snapshot, or violates a constraint is declined before anything of it is
  * written. The caller gives it to the row writer (row-writer.ts), so waits, rechecks and errors exist once, and keep their order.
  */
-import { probe } from '../../../base/index.ts'
+import { probe, type Step } from '../../../base/index.ts'
 import { ByteWriter } from '../../../encoding/index.ts'
 import { maxKeyBytes } from '../../../storage/index.ts'
 import { compareRanges, forNoKeyUpdate, forUpdate } from '../../../transaction/index.ts'
@@ -32,6 +32,8 @@ export interface BatchWrite {
   readonly write: (row: number, line?: number) => Writing<boolean> | undefined
   /** Returns the keys that `write` locks for a row. */
   readonly needs: (row: number) => KeyNeed[]
+  /** Makes the reads that `write` and `needs` depend on, before a row. Returns ROW, or WAIT to be called again. */
+  readonly read?: (() => Step) | undefined
 }
 
 export const declinedBatch: BatchWrite = { write: () => undefined, needs: () => [] }

@@ -29,8 +29,8 @@ export class LateColumns {
    * Returns a write that computes the columns first. It declines no row, because the values must not be computed again.
    * @param writeAlone gives a row of the vectors to the row writer
    */
-  before(x: Execution, { write, needs }: BatchWrite, writeAlone: (row: number) => Writing<boolean>): BatchWrite {
-    return { write: (row) => this.#computeAndWrite(x, row, write, writeAlone), needs }
+  before(x: Execution, { write, needs, read }: BatchWrite, writeAlone: (row: number) => Writing<boolean>): BatchWrite {
+    return { write: (row) => this.#computeAndWrite(x, row, write, writeAlone), needs, read }
   }
 
   *#computeAndWrite(

@@ -1,6 +1,6 @@
 /**
  * UPDATE and DELETE of a table whose rows are in several, its partitions or those that inherit from it, and INSERT into
- * a partitioned one. Each of them has an operator of its own, which writes single rows: that of the table where a row is,
+ * a partitioned one. Each of them has an operator of its own, which writes its rows: that of the table where a row is,
  * which its key tells, or of the partition where it goes. Where an UPDATE may change which that is, the row is deleted in
  * the one and inserted in the other.
  *
@@ -14,10 +14,23 @@ import { checkMovedLater } from '../constraints/foreign-keys.ts'
 import type { TriggerEvent } from '../constraints/triggers.ts'
 import { type Eval, type Execution, evaluate, type NodeDescription, patiently } from '../execution.ts'
 import { relationOf } from '../scan/scan.ts'
+import { evaluate as evaluateBatch } from '../vector/evaluate.ts'
+import { newValues } from '../vector/vector.ts'
+import type { BatchPlan } from './batch-input.ts'
+import { dividedPlan } from './divided-batch.ts'
 import { lockFound, type Recheck } from './lock-rows.ts'
-import { changeOf, type Delete, type Insert, Modify, type ModifyOptions, show, type Update } from './modify.ts'
+import {
+  changeOf,
+  type Delete,
+  type Insert,
+  Modify,
+  type ModifyOptions,
+  show,
+  type Update,
+  type WriteOptions,
+} from './modify.ts'
 import type { PartitionTargets } from './partition-targets.ts'
-import type { Writing } from './row-writer.ts'
+import type { RowWriter, Writing } from './row-writer.ts'
 
 interface MemberOptions extends ModifyOptions {
   /** The one that the statement names. */
@@ -41,9 +54,33 @@ export interface PartitionInsertOptions extends MemberOptions {
   /** Where the partitions' operators find them. */
   readonly given: readonly number[]
   readonly inserts: PartitionTargets<Insert>
+  readonly expressions?: WriteOptions['expressions']
 }
 
 export class PartitionInsert extends MemberModify<PartitionInsertOptions> {
+  protected override get typicalWriter(): RowWriter | undefined {
+    const [first] = this.options.inserts.planned
+    return first?.options.writer
+  }
+
+  /** A wrong guess of a row's partition costs only time, because each partition tests its rows. */
+  override batchPlan(x: Execution): BatchPlan | undefined {
+    const { inserts, expressions } = this.options
+    const leaves = [...inserts.planned]
+    const columns = [...new Set(leaves.flatMap(({ options }) => options.writer.options.partitionColumns ?? []))]
+    const keys = columns.flatMap((n) => (expressions?.[n - 1]?.term === undefined ? [] : expressions[n - 1]!))
+    // Dry runs of a declined row would draw its values twice.
+    const draws = x.tx.isRemote() && expressions?.some((one) => one !== undefined && one.term === undefined)
+    if (draws || keys.length < columns.length || leaves[0].batchPlan(x) === undefined) return undefined
+    return dividedPlan(x, (batch) => {
+      const [vectors, values] = [keys.map((key) => evaluateBatch(x, batch, key)), newValues(expressions!.length)]
+      return (row) => {
+        for (let k = 0; k < columns.length; k++) values[columns[k] - 1] = vectors[k].valueAt(row)
+        return inserts.peek(x, values)
+      }
+    })
+  }
+
   *write(x: Execution): Writing<boolean> {
     const { inserts, given } = this.options
     const values = yield* evaluate(x, this.options.values)
@@ -82,6 +119,21 @@ export interface MemberChangeOptions extends MemberOptions {
 }
 
 export class MemberChange extends MemberModify<MemberChangeOptions> {
+  protected override get typicalWriter(): RowWriter | undefined {
+    const [first] = this.options.parts.values()
+    return first?.change.options.writer
+  }
+
+  override batchPlan(x: Execution): BatchPlan | undefined {
+    const { parts, moving, key } = this.options
+    const [first] = parts.values()
+    if (moving !== undefined || first.change.batchPlan(x) === undefined) return undefined
+    return dividedPlan(x, (batch) => {
+      const keys = batch.column(key)
+      return (row) => parts.get(storageOfKey(keys.valueAt(row)))!.change
+    })
+  }
+
   *write(x: Execution): Writing<boolean> {
     const { parts, moving, rowRegisters } = this.options
     const key: Uint8Array = x.r[this.options.key]

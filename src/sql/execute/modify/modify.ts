@@ -60,8 +60,6 @@ export interface ModifyOptions extends Partial<VersionRegisters> {
   readonly rowRegisters: readonly number[]
   /** The registers that RETURNING reads. */
   readonly returned?: ReadonlySet<number> | undefined
-  /** The `values` of an INSERT or UPDATE, for a batch. */
-  readonly expressions?: readonly (Expression | undefined)[] | undefined
   /** Whether the statement calls a function that may change what its other expressions read. */
   readonly hasEffects?: () => boolean
   /** Needed from the input. */
@@ -73,6 +71,8 @@ export interface ModifyOptions extends Partial<VersionRegisters> {
 }
 
 export interface WriteOptions extends ModifyOptions {
+  /** The `values` of an INSERT or UPDATE, for a batch. */
+  readonly expressions?: readonly (Expression | undefined)[] | undefined
   readonly writer: RowWriter
   readonly writerOf: WriterOf
   /** Of the table that the statement names, where they ask for transition tables. */
@@ -152,9 +152,13 @@ export abstract class Modify<Options extends ModifyOptions> extends Operator {
       this.#rows = new Lookahead(this.input, { kind: 'read', work: [this.lookUp] })
     this.#rows.open(x)
     const hasBatches = this.input.hasBatches || this.options.mayCollect?.() === true
-    const { writer } = this.options
-    const plan = hasBatches && writer !== undefined && takesBatches(x, writer) ? this.batchPlan(x) : undefined
-    this.#batches = plan && new BatchInput(x, this, this.#returning(x, plan))
+    const writer = hasBatches ? this.typicalWriter : undefined
+    const plan = writer !== undefined && takesBatches(x, writer) ? this.batchPlan(x) : undefined
+    this.#batches = plan && new BatchInput(x, this, writer!, this.#returning(x, plan))
+  }
+  /** The writer of its table, or of one of its tables. It decides the length of a batch. */
+  protected get typicalWriter(): RowWriter | undefined {
+    return this.options.writer
   }
   /** RETURNING may read the input's row. */
   #returning(x: Execution, plan: BatchPlan): BatchPlan {
@@ -445,8 +449,8 @@ export interface InsertOptions extends WriteOptions {
   readonly conflictDecoder?: RowDecoder | undefined
   /** What policies ask of a row that a plain INSERT replaces, and of its successor. */
   readonly replacing?: Pick<ConflictAction, 'found' | 'policies'> | undefined
-  /** In a cluster: the columns that a sequence or a UUID function fills. Those of the key ascend, so their rows need no lock. */
-  readonly drawn?: readonly number[]
+  /** The table is one of several that get the statement's rows. */
+  readonly isRouted?: boolean
   /** See `RowWriter.insert`. */
   readonly hasGeneratedKey?: boolean
 }
@@ -477,7 +481,7 @@ export class Insert extends Write<InsertOptions> {
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { writer, expressions = [], conflict, replacing, policies } = this.options
+    const { writer, expressions = [], conflict, replacing, policies, isRouted } = this.options
     if (!this.computesAhead('insert') || replacing !== undefined) return undefined
     if (conflict?.update && !this.computesAhead('update', [...(conflict.found ?? []), ...(conflict.policies ?? [])]))
       return undefined
@@ -486,11 +490,9 @@ export class Insert extends Write<InsertOptions> {
     const late = given.filter((n) => expressions[n - 1]!.term === undefined)
     const early = given.filter((n) => !late.includes(n))
     if (late.length > 0 && !this.#mayComeLate(x, late)) return undefined
-    const insertion = {
-      mayAppend: writer.appendable && conflict === undefined,
-      observer: this.observer(x, 'insert'),
-      late,
-    }
+    // Claiming a remote tail takes a round trip for each table.
+    const mayAppend = writer.appendable && conflict === undefined && !(isRouted && x.tx.isRemote('lock'))
+    const insertion = { mayAppend, observer: this.observer(x, 'insert'), late }
     const prepare = conflict === undefined ? batchInsertion(x, writer, insertion) : batchUpsert(x, this, insertion)
     if (prepare === undefined) return undefined
     const filled = [...early, ...late].map((n) => registers[n - 1])
@@ -502,23 +504,18 @@ export class Insert extends Write<InsertOptions> {
       const vectors = [...early.map((n) => evaluateBatch(x, batch, expressions[n - 1]!)), ...drawn.vectors]
       const rows = withGenerated(x, writer, new BareBatch(batch.count, batch.arena, x.r).with(filled, vectors))
       if (!this.passes(x, rows, policies)) return declinedBatch
-      let prepared = prepare(rows)
-      const { write, needs } = prepared
-      if (insertion.mayAppend)
-        prepared = { write: (row) => (writer.claimTail(x) === WAIT ? undefined : write(row)), needs }
+      const prepared = mayAppend ? { ...prepare(rows), read: () => writer.claimTail(x) } : prepare(rows)
       const valuesOf = boxing(writer, rows, given)
       return late.length === 0 ? prepared : drawn.before(x, prepared, (row) => this.write(x, valuesOf(row)))
     }
   }
 
-  /** Whether the batch needs these columns only to write a row. In a cluster, no row may need a request of its own. */
+  /** Whether the batch needs these columns only to write a row. Remote locks are requested ahead, and so need all keys. */
   #mayComeLate(x: Execution, columns: readonly number[]): boolean {
-    const { writer, rowRegisters, policies = [], drawn = [], conflict, returning } = this.options
-    const appends = writer.appendable && conflict === undefined && columns.every((n) => drawn.includes(n))
-    if (x.tx.isRemote() && (!appends || returning?.some(({ suspends }) => suspends))) return false
+    const { writer, rowRegisters, policies = [] } = this.options
     const ahead = [...computedAhead(writer), ...policies.map(({ test }) => test)]
     const late = columns.flatMap((n) => [writer.options.registers[n - 1], rowRegisters[n - 1]])
-    return !ahead.some(({ uses }) => late.some((register) => uses.has(register)))
+    return !x.tx.isRemote() && !ahead.some(({ uses }) => late.some((register) => uses.has(register)))
   }
 
   /** @param computed the values of the statement's expressions, if a batch has computed them */

@@ -12,7 +12,15 @@ import { columnsOf, exprKey } from '../../bind/scope.ts'
 import { quoteIdentifier } from '../../bind/type-name.ts'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { PartitionBound, RangeEnd, RelationDescriptor } from '../../catalog/descriptors.ts'
-import { compareEnds, type End, parseEnd, partitionKeyOf, partitionKeyTypes } from '../../catalog/partitions.ts'
+import {
+  ancestorsOf,
+  compareEnds,
+  type End,
+  parseEnd,
+  partitionKeyOf,
+  partitionKeyTypes,
+} from '../../catalog/partitions.ts'
+import { isRegional } from '../../catalog/regional-tables.ts'
 import { hashCode } from '../../functions/hash.ts'
 import type { Expr } from '../../query.ts'
 import { plainContext, type Type, type TypeContext, type Value } from '../../types/type.ts'
@@ -267,4 +275,10 @@ export function partitionTest(
   const router = new PartitionRouter(catalog, parent, context, compile)
   const above = partitionTest(catalog, parent, context, compile)
   return (x, values) => router.partOf(router.keyOf(x, values))?.table.oid === table.oid && (above?.(x, values) ?? true)
+}
+
+/** Returns the key columns of a partition's ancestors. Undefined if a key has an expression, or the table is regional. */
+export function keyColumnsAbove(catalog: Catalog, table: RelationDescriptor): number[] | undefined {
+  const columns = ancestorsOf(catalog, table).flatMap(({ partitioning }) => partitioning!.columns)
+  return columns.includes(0) || isRegional(catalog, table) ? undefined : columns
 }

@@ -75,6 +75,17 @@ export class PartitionTargets<Target> {
     return this.#reroute(x, values, reached)
   }
 
+  /** Returns the target that a row is likely to have, if `of` would neither lock nor replace it. */
+  peek(x: Execution, values: readonly Value[]): Target | undefined {
+    const oid = this.#options.router.find(values)?.oid ?? 0
+    const reached: Reached<Target> | undefined = x.shared.get(this)
+    return this.#unlocked.has(oid) && !reached?.unchanged.has(oid) ? undefined : this.#options.planned.get(oid)
+  }
+
+  get planned(): Iterable<Target> {
+    return this.#options.planned.values()
+  }
+
   #reroute(x: Execution, values: readonly Value[], reached: Reached<Target>): Target {
     const known = reached.late
     const { catalog: planned, router, replicated, late } = this.#options

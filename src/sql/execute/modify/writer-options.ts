@@ -64,4 +64,6 @@ export interface WriterOptions {
   readonly triggers: TableTriggers | undefined
   /** Of a partition: whether a row belongs in it. */
   readonly belongs: ((x: Execution, values: readonly Value[]) => boolean) | undefined
+  /** The attribute numbers that `belongs` reads, if a batch may test them: they are all that its keys consist of. */
+  readonly partitionColumns?: readonly number[] | undefined
 }

@@ -141,8 +141,12 @@ export function compile(scope: PlanScope, expr: Expr, isCondition = false): Comp
  */
 export function computeBelow(scope: PlanScope, expr: Expr, below: Computation[], filter?: Eval): Compiled {
   const c = compile(scope, expr)
-  if (!c.suspends && !c.volatile) return c
-  const register = scope.builder.allocate(typeOf(scope, expr.type))
+  return c.suspends || c.volatile ? movedBelow(scope, c, expr.type, below, filter) : c
+}
+
+/** Adds a compiled expression to the computations below, and returns its register as an expression. */
+export function movedBelow(scope: PlanScope, c: Compiled, type: number, below: Computation[], filter?: Eval): Compiled {
+  const register = scope.builder.allocate(typeOf(scope, type))
   const value: Eval = filter === undefined ? c.eval : (x) => (filter(x) === true ? c.eval(x) : null)
   below.push({ eval: value, register, uses: c.uses, suspends: true })
   const uses = new Set<number>()

@@ -2,11 +2,15 @@
 import type { Catalog } from '../../catalog/catalog.ts'
 import { ancestorsOf, indexOfPart, isUnderDefault, leavesOf } from '../../catalog/partitions.ts'
 import type { Eval, Operator } from '../../execute/execution.ts'
-import { MemberChange, type MemberWriters, PartitionInsert } from '../../execute/modify/member-change.ts'
+import {
+  MemberChange,
+  type MemberWriters,
+  PartitionInsert,
+  type PartitionInsertOptions,
+} from '../../execute/modify/member-change.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
 import { PartitionRouter, readByKey } from '../../execute/modify/partition-router.ts'
 import { PartitionTargets } from '../../execute/modify/partition-targets.ts'
-import type { Computation } from '../../execute/operators/basic.ts'
 import type { TableAccess } from '../../execute/tables.ts'
 import type { Member } from '../paths/members.ts'
 import { keyCompiler } from '../paths/partition-key.ts'
@@ -58,16 +62,13 @@ export function partitionInsert(
   scope: PlanScope,
   access: TableAccess,
   input: Operator,
-  how: {
-    readonly values: readonly (Eval | undefined)[]
-    readonly uses: ReadonlySet<number>
-    readonly returning: readonly Computation[] | undefined
+  how: Pick<PartitionInsertOptions, 'values' | 'expressions' | 'mayCollect' | 'uses' | 'returning' | 'returned'> & {
     readonly insertInto: InsertInto
     readonly conflict?: ConflictAction
   },
 ): PartitionInsert {
-  const { values, uses, returning, insertInto, conflict } = how
-  const { registers: given, values: cellValues } = cells(scope, values.length)
+  const { insertInto, conflict, ...own } = how
+  const { registers: given, values: cellValues } = cells(scope, own.values.length)
   const { builder } = scope
   const leaves = leavesOf(builder.context.names.catalog, access.descriptor)
   const tables = leaves.map((leaf) => builder.tableAccess(leaf.oid))
@@ -80,10 +81,8 @@ export function partitionInsert(
       ...(conflict?.update ? [{ event: 'update' as const, columns: conflict.columns }] : []),
     ],
     triggers: compileTriggers(scope.builder, access.descriptor),
-    returning,
     rowRegisters: access.descriptor.columns.map((c) => scope.register(scope.query.modify!.target, c.number)),
-    uses,
-    values,
+    ...own,
     given,
     inserts: targetsOf(scope, access, inserts, conflict),
   })
@@ -104,7 +103,7 @@ export function memberChange(
 ): MemberChange {
   const { descriptor } = access
   const tables = members.map((m) => ({ table: m.access.descriptor, options: optionsFor(m) }))
-  const { columns, values, key, recheck, uses, returning, rowRegisters } = common
+  const { columns, values, key, recheck, uses, returning, returned, rowRegisters, expectedRows } = common
   const { catalog } = scope.builder.context.names
   const keys = tables.flatMap(({ table }) => ancestorsOf(catalog, table).flatMap(readByKey))
   const decides = tables.some(({ options }) => options.triggers?.has('before', 'update'))
@@ -126,6 +125,8 @@ export function memberChange(
     event: [{ event: command, columns }],
     triggers: compileTriggers(scope.builder, descriptor),
     returning,
+    returned,
+    expectedRows,
     rowRegisters,
     uses,
     key,

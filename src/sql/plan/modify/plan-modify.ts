@@ -7,7 +7,6 @@ import { relationEntry } from '../../bind/from.ts'
 import { defaultOf } from '../../bind/modify.ts'
 import { conjuncts, rowKey, rowPresence, tableOidColumn } from '../../bind/scope.ts'
 import { emptyQuery } from '../../bind/select.ts'
-import { liveNumbers } from '../../catalog/column-order.ts'
 import { byReferencedTable } from '../../catalog/descriptor-indexes.ts'
 import type { IndexInfo, RelationDescriptor } from '../../catalog/descriptors.ts'
 import { isNotNull, rejectsNull } from '../../catalog/not-null.ts'
@@ -19,7 +18,7 @@ import type { Execution } from '../../execute/execution.ts'
 import { oncePerRow } from '../../execute/journal.ts'
 import type { Recheck } from '../../execute/modify/lock-rows.ts'
 import { type ChangeOptions, type ConflictAction, Delete, Insert, Update } from '../../execute/modify/modify.ts'
-import { partitionTest } from '../../execute/modify/partition-router.ts'
+import { keyColumnsAbove, partitionTest } from '../../execute/modify/partition-router.ts'
 import type { RowCopy, RowVersions } from '../../execute/modify/row-versions.ts'
 import type { CompiledIndex, RowWriter } from '../../execute/modify/row-writer.ts'
 import type { CompiledCheck } from '../../execute/modify/writer-options.ts'
@@ -44,6 +43,7 @@ import { policyColumns, replacingRules, rowRules } from '../row-security.ts'
 import { type PlanBuilder, PlanScope } from '../scope.ts'
 import { requireModifiable, tablePlanners } from '../table-planner.ts'
 import { addColumns, carriedColumns, slicedColumns } from './carried-columns.ts'
+import { drawnAhead } from './drawn-columns.ts'
 import { compileExclusion } from './exclusion-plan.ts'
 import { conflictIn, type InsertInto, memberChange, partitionInsert } from './member-change-plan.ts'
 import { planInsteadOf } from './plan-instead-of.ts'
@@ -130,6 +130,7 @@ export function makeWriter(scope: PlanScope, entry: number, access: TableAccess)
     generated,
     triggers,
     belongs,
+    partitionColumns: belongs && keyColumnsAbove(context.names.catalog, descriptor),
     batchRows,
     isReplica,
     isRecorded: !scope.builder.copiesRows && isPublished(context.names.catalog, descriptor),
@@ -277,7 +278,8 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   const from = planFrom(scope)
   const { targets, hasSrf } = scope.query
   const exprs = targets.map((t) => t.expr)
-  const input = hasSrf ? planSets(scope, from.operator, exprs) : from.operator
+  const source = hasSrf ? planSets(scope, from.operator, exprs) : from.operator
+  const isLong = from.rows >= knobs.minBulkInsertRows
   const isInputVolatile = scope.builder.callsVolatile
   setRel(scope, modify.target, new Rel(scope, modify.target, -1))
   const uses = new Set<number>()
@@ -287,8 +289,7 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
     for (const u of c.uses) uses.add(u)
     byColumn.set(modify.columns[i], c)
   })
-  const row = access.descriptor.columns.map((c) => byColumn.get(c.number) ?? compileDefault(scope, access, c.number))
-  const values = row.map((one) => one?.eval)
+  const given = access.descriptor.columns.map((c) => byColumn.get(c.number) ?? compileDefault(scope, access, c.number))
   const of = writerOf(scope)
   if (modify.conflict?.action === 'update') prepareCascades(scope, of, modify.relation)
   const conflict = modify.conflict === undefined ? undefined : planConflict(scope, modify, access.descriptor)
@@ -307,12 +308,15 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
   // The statement's own values are drawn row by row, so only its input may not run ahead of a sequence.
   const mayRunAhead = (): boolean =>
     isInputVolatile ? !builder.isOrderVisible() : !hasEffects() && !builder.hasLockingClause
-  const isLong = from.rows >= knobs.minBulkInsertRows
+  const mayDraw = isLong && !isInputVolatile && !hasEffects() && !hasWritingCte(scope)
+  const inserted = { input: source, row: given }
+  const { input, row } = mayDraw ? drawnAhead(scope, access.descriptor, inserted) : inserted
+  for (const one of row) if (one?.register !== undefined) uses.add(one.register)
+  const values = row.map((one) => one?.eval)
   const hasGeneratedKey = access.keyColumns.some((column) => generatesUniqueValues(scope, sourceOf(column)))
-  const drawn = liveNumbers(access.descriptor.columns).filter(
-    (n) => isLong && row[n - 1]?.volatile && generatesUniqueValues(scope, sourceOf(n), access.keyColumns.includes(n)),
-  )
-  const insertInto: InsertInto = (table, given) => {
+  const expressions = isLong ? row : undefined
+  const mayCollect = isLong && !hasWritingCte(scope) ? mayRunAhead : undefined
+  const insertInto: InsertInto = (table, own) => {
     const writer = makeWriter(scope, modify.target, table)
     return new Insert(input, {
       writer,
@@ -330,13 +334,13 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       hasEffects,
       rowRegisters: writer.options.registers,
       uses,
-      values: given,
-      expressions: given === values && isLong ? row : undefined,
-      mayCollect: isLong && !hasWritingCte(scope) ? mayRunAhead : undefined,
+      values: own,
+      expressions,
+      mayCollect,
+      isRouted: table !== access,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,
-      drawn,
       hasGeneratedKey: hasGeneratedKey && writer.options.triggers === undefined,
     })
   }
@@ -345,8 +349,11 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       ? insertInto(access, values)
       : partitionInsert(scope, access, input, {
           values,
+          expressions,
+          mayCollect,
           uses,
           returning: computations,
+          returned,
           insertInto,
           conflict,
         })

@@ -115,9 +115,19 @@ test('a batch is divided among table partitions, each of which tests its rows', 
     `update t set id = -id where n % 3 = 0 returning tableoid::regclass::text, id; ${parts}`,
     'update low set n = n + 100',
     ['update t set k = 3 - k', false],
+    'merge into t using generate_series(1, 900) g on n = g when matched and g % 2 = 0 then update set id = 0 when matched and g % 3 = 0 then delete',
     `delete from t where n % 2 = 0; ${parts}`,
   ])
   assert.deepEqual(failures(outcomes), ['23514', '23514', '23514'])
+})
+
+test('a MERGE that inserts a batch finds its duplicate keys', async () => {
+  await using s = await server(small)
+  const outcomes = await compare(s, [
+    'create table t (id int primary key, n int); insert into t select g, g from generate_series(1, 900) g',
+    'merge into t using generate_series(801, 1700) g on n = -g when not matched then insert values (g, 0)',
+  ])
+  assert.deepEqual(failures(outcomes), ['23505'])
 })
 
 const wide = `create table t (id int primary key, k text not null, u int unique, m numeric, p numeric(12, 2), f float8, r float4, b bool, o oid,

@@ -449,8 +449,8 @@ export interface InsertOptions extends WriteOptions {
   readonly conflictDecoder?: RowDecoder | undefined
   /** What policies ask of a row that a plain INSERT replaces, and of its successor. */
   readonly replacing?: Pick<ConflictAction, 'found' | 'policies'> | undefined
-  /** The table is one of several that get the statement's rows. */
-  readonly isRouted?: boolean
+  /** Its batches may claim the table's tail. Their reader must call `BatchWrite.read`. */
+  readonly appends?: boolean
   /** See `RowWriter.insert`. */
   readonly hasGeneratedKey?: boolean
 }
@@ -481,7 +481,7 @@ export class Insert extends Write<InsertOptions> {
   }
 
   override batchPlan(x: Execution): BatchPlan | undefined {
-    const { writer, expressions = [], conflict, replacing, policies, isRouted } = this.options
+    const { writer, expressions = [], conflict, replacing, policies, appends } = this.options
     if (!this.computesAhead('insert') || replacing !== undefined) return undefined
     if (conflict?.update && !this.computesAhead('update', [...(conflict.found ?? []), ...(conflict.policies ?? [])]))
       return undefined
@@ -490,8 +490,7 @@ export class Insert extends Write<InsertOptions> {
     const late = given.filter((n) => expressions[n - 1]!.term === undefined)
     const early = given.filter((n) => !late.includes(n))
     if (late.length > 0 && !this.#mayComeLate(x, late)) return undefined
-    // Claiming a remote tail takes a round trip for each table.
-    const mayAppend = writer.appendable && conflict === undefined && !(isRouted && x.tx.isRemote('lock'))
+    const mayAppend = appends === true && writer.appendable && conflict === undefined
     const insertion = { mayAppend, observer: this.observer(x, 'insert'), late }
     const prepare = conflict === undefined ? batchInsertion(x, writer, insertion) : batchUpsert(x, this, insertion)
     if (prepare === undefined) return undefined

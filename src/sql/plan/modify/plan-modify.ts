@@ -337,7 +337,8 @@ function planInsert(scope: PlanScope, modify: Modify, access: TableAccess): Plan
       values: own,
       expressions,
       mayCollect,
-      isRouted: table !== access,
+      // In a cluster, claiming a tail takes a round trip for each table partition.
+      appends: table === access || !builder.clustered,
       conflict: conflict === undefined ? undefined : conflictIn(scope.builder.context.names.catalog, table, conflict),
       conflictDecoder: conflict?.update && table === access ? conflictDecoder(scope, modify, writer) : undefined,
       replacing,

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { test } from 'node:test'
-import { DbError } from '../../base/index.ts'
+import { DbError, knobs } from '../../base/index.ts'
 import { SimWorld } from '../../testing/sim-world.ts'
 import { openEventDirectory } from './directory.harness.ts'
 import { memoryMap } from './memory-map.ts'
@@ -94,7 +94,7 @@ test('a full disk refuses a write, which can be repeated when there is room', as
     }
     assert.ok(refused > 0)
     disk.capacityBytes = Number.POSITIVE_INFINITY
-    await new Promise<void>((done) => io.tasks.after(1_000, done))
+    await new Promise<void>((done) => io.tasks.after(2 * knobs.ballastCheckMs, done))
     await map.write([{ key: bytes('room again'), value: bytes('x') }])
     assert.equal((await map.scan(everything)).length, n + 1)
     await directory.close()

@@ -79,6 +79,14 @@ for (const sql of unions) {
     assert.ok((await same((q) => db.query(q), sql)).length > 0)
   })
 }
+test('a scan pays for each alternative that it tests, so a long list of composite keys uses the index', async () => {
+  await db.script(`create table pair (a int, b int, primary key (a, b));
+    insert into pair select g % 100, g / 100 from generate_series(1, 12000) g; analyze pair`)
+  const keys = Array.from({ length: 300 }, (_, i) => `(${i % 100}, ${i % 119})`)
+  const sql = `select * from pair where (a, b) in (${keys})`
+  assert.match(await plan(sql), /Index Union/)
+  assert.ok((await same((q) => db.query(q), sql)).length > 0)
+})
 for (const sql of covered) {
   test(sql, async () => {
     assert.match(await plan(sql), /Index Only Scan/)

@@ -15,7 +15,7 @@ import { CurrentRowScan } from '../../execute/scan/current-row.ts'
 import { ScanFilter } from '../../execute/scan/scan-filter.ts'
 import { SeqScan } from '../../execute/scan/seq-scan.ts'
 import type { TableAccess } from '../../execute/tables.ts'
-import type { Func, SortItem } from '../../query.ts'
+import type { Expr, Func, SortItem } from '../../query.ts'
 import { readsPerRow, remoteCost } from '../cluster-planning.ts'
 import { forMember, relationRows } from '../cost/estimate.ts'
 import { combinedSelectivity } from '../cost/multicolumn-estimate.ts'
@@ -185,8 +185,13 @@ export function scanCost(
   const batched =
     read >= Math.max(knobs.minBatchedRows, rel.scope.builder.batchRows) &&
     conditions.every((c) => !c.hasSublink && !c.volatile && c.rels.size <= 1 && !readsAround(c.scope, c.expr))
-  const tested = read * (batched ? rowCost - decodeCost : rowCost) * (1 + 0.25 * conditions.length)
+  const tests = conditions.reduce((sum, { expr }) => sum + testCount(expr), 0)
+  const tested = read * (batched ? rowCost - decodeCost : rowCost) * (1 + 0.25 * tests)
   return { cost: tested + (batched ? read * wideRowCost(rel) + rows * decodeCost : 0), batched }
+}
+
+function testCount(e: Expr): number {
+  return e.kind === 'and' || e.kind === 'or' ? e.args.reduce((sum, arg) => sum + testCount(arg), 0) : 1
 }
 
 /** Estimate: the width of a row that `rowCost` covers. */

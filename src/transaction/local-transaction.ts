@@ -104,9 +104,9 @@ export abstract class LocalTransaction<
     return this.engine.cursor(span, this.snapshot, { reverse, fillCache: this.fillCache })
   }
 
-  protected scanLatest(span: Span, reverse: boolean): LatestScan {
+  protected scanLatest(span: Span, reverse: boolean, isLocked = false): LatestScan {
     const { engine, visible } = this.store
-    return { cursor: engine.cursor(span, maxTimestamp, { reverse }), read: { at: visible } }
+    return { cursor: engine.cursor(span, maxTimestamp, { reverse, fillCache: !isLocked }), read: { at: visible } }
   }
 
   discardReads(): void {

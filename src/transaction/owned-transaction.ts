@@ -58,8 +58,8 @@ export interface OwnedTransaction extends Transaction {
    */
   readAt(timestamp: Timestamp, fragment?: string): void
   /**
-   * Begins a nested statement that sees every commit so far, whatever the isolation level, and adds nothing to the read set. The
-   * returned function resumes the current one.
+   * Begins a nested statement that sees every commit so far, whatever the isolation level, and adds nothing to the read set. Its
+   * scans bypass the block cache. The returned function resumes the current one.
    * @param locked spans whose writers are locked out. If such a lock is lost and the span changes, commit fails.
    */
   readLatest(locked: readonly Span[]): () => void

@@ -137,14 +137,17 @@ export abstract class TransactionState<Store extends StoreState = StoreState> {
   }
 
   readLatest(locked: readonly Span[]): () => void {
-    const { isolation } = this
+    const { isolation, fillCache } = this
     const resume = this.suspendStatement()
     this.isolation = 'read committed'
+    // DDL reads a whole table once, and often only a few of its columns.
+    this.fillCache = false
     this.startStatement()
     return () => {
       this.relyOnSnapshot?.(locked)
       resume()
       this.isolation = isolation
+      this.fillCache = fillCache
     }
   }
   /** Makes commit fail if the spans have changed since the current snapshot. A standalone node loses no table lock. */

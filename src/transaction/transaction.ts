@@ -41,7 +41,7 @@ export interface ScanOptions {
   readonly program?: ScanProgram | undefined
   /**
    * Scans the newest committed versions and all own writes, for constraint checks. 'again' uses no prefetched entries.
-   * 'locked' runs under a lock that excludes writers: if that is lost and the span changes, commit fails.
+   * 'locked' runs under a lock that excludes writers: if that is lost and the span changes, commit fails. It bypasses the block cache.
    */
   readonly latest?: true | 'again' | 'locked'
   /** The scan may return keys that the transaction has deleted. */

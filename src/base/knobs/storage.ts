@@ -166,6 +166,7 @@ export const storageKnobs = {
 export const storageProbes = [
   'loadThrottled',
   'readCompaction',
+  'tablesSpared',
   'columnConversion',
   'excisedRewrite',
   'scanBypassedCache',

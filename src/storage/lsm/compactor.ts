@@ -14,6 +14,7 @@ import { type LevelInput, type Levels, overlapping, type Pick, type PickRules, p
 import { pickExcised } from './compaction/pick-excised.ts'
 import { ReadCompactions } from './compaction/read-compactions.ts'
 import { cutSlices, readPiece, type Slice } from './compaction/slice.ts'
+import { slicesAround, sparedTables } from './compaction/spared-tables.ts'
 import { type Picker, pickers } from './compaction/strategy.ts'
 import type { LevelTable } from './level-table.ts'
 import { codecOf, type LsmSettings } from './lsm-options.ts'
@@ -122,7 +123,12 @@ export class Compactor {
   }
 
   async #rewrite(pick: Pick, version: Version): Promise<void> {
-    const inputs = inputsOf(pick)
+    const [lower, ...upper] = inputsOf(pick)
+      .toReversed()
+      .map((input) => tablesOf(version, input))
+    const spared = await sparedTables(upper.flat(), lower, this.#settings.tableBytes / 4)
+    const kept = new Set(spared.map(({ meta }) => meta))
+    const inputs = inputsOf({ ...pick, lower: pick.lower.filter((meta) => !kept.has(meta)) })
     // Level 0 overlaps within itself: each of its tables is a source. A deeper level's tables follow each other.
     const sources = inputs.flatMap((input) => {
       const tables = tablesOf(version, input)
@@ -133,7 +139,7 @@ export class Compactor {
     // Draining level 0 gets about half of the work at most, so that the merge ends under any load.
     let credit = 0
     try {
-      for (const slice of cutSlices(sources.flat(), this.#settings.tableBytes)) {
+      for (const slice of slicesAround(cutSlices(sources.flat(), this.#settings.tableBytes), spared)) {
         if (credit >= 0) credit -= await this.#drainLevel0(pick)
         if (this.stopped()) return
         const meta = await this.#mergeSlice(sources, slice, pick.outputLevel, version)

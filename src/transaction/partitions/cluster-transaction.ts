@@ -302,6 +302,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
 
   protected scanLatest(span: Span, reverse: boolean, isLocked = false): LatestScan {
     const cursor = new ClusterCursor(this, span, reverse, true)
+    if (isLocked) cursor.fillCache = false
     const { start, end = storageEnd(storageOfKey(start)) } = span
     // No other transaction has written to a storage that this one created.
     if (this.isMade(start) && !this.#fences.has(keyText(start, 0, 4))) cursor.close()

@@ -220,11 +220,21 @@ export class CatalogWriter {
     }
   }
 
+  /** Nobody can read the rows of a temporary table that this transaction has dropped, truncated or rewritten. */
+  #discardTemporaryRows({ overlay }: OwnedTransaction): void {
+    const committed = this.#database.catalog(this.#databaseOid)
+    const dropped = new Set(this.#droppedStorages)
+    for (const { kind, oid, descriptor } of this.#own.changes)
+      for (const one of kind === 'relation' ? [committed.relation(oid), descriptor as RelationDescriptor] : [])
+        if (one?.persistence === 't' && dropped.has(one.storage)) overlay.discard(one.storage)
+  }
+
   /** Arranges for the commit to install the changes. Idempotent. */
   prepare(tx: OwnedTransaction): void {
     if (this.#own.changes.length === 0 || this.#hooked) return
     this.#hooked = true
     if (this.#rewrites.size > 0) this.#markRewrites(tx)
+    if (this.#droppedStorages.length > 0) this.#discardTemporaryRows(tx)
     recordCompleteness(tx, this, this.#own.current)
     tx.overlay.shapeOf = shapesIn([this.#own.current], tx.store.versionGate)
     const all = [[this.#databaseOid, this.#own.changes] as const, ...this.#elsewhere]

@@ -41,6 +41,7 @@ export function pageName({ span: { start, end }, reverse, program }: Omit<ScanIt
 export class ClusterCursor implements EngineCursor {
   /** The lowest timestamp that any part was read at. */
   readonly read: { at: Timestamp } = { at: maxTimestamp }
+  fillCache: boolean
   readonly #transaction: ClusterTransaction
   readonly #span: Span
   readonly #reverse: boolean
@@ -66,6 +67,7 @@ export class ClusterCursor implements EngineCursor {
 
   constructor(transaction: ClusterTransaction, span: Span, reverse: boolean, latest: boolean, program?: ScanProgram) {
     this.#transaction = transaction
+    this.fillCache = transaction.fillCache
     this.#span = span
     this.#rest = span
     this.#reverse = reverse
@@ -107,7 +109,7 @@ export class ClusterCursor implements EngineCursor {
     const final = latest ? undefined : snapshot.finalPart(span, reverse)
     if (final !== undefined) {
       this.#startPart(snapshot.at, rest(span, reverse, final, undefined))
-      this.#local = engine.cursor(final, snapshot.at, { reverse, fillCache: transaction.fillCache })
+      this.#local = engine.cursor(final, snapshot.at, { reverse, fillCache: this.fillCache })
       return ROW
     }
     let part = leaseholder.reads.localPart(span, reverse, latest ? 0 : snapshot.at)
@@ -156,7 +158,7 @@ export class ClusterCursor implements EngineCursor {
 
   /** @param limit the end of the uncertainty interval */
   #openEngine(part: Span, after: Span | undefined, at: Timestamp, limit: Timestamp): Step {
-    const { store, current: snapshot, fillCache } = this.#transaction
+    const { store, current: snapshot } = this.#transaction
     if (!this.#latest) {
       const uncertain = snapshot.uncertainIn(part, limit)
       if (uncertain !== 0) return uncertain < 0 ? WAIT : snapshot.moveUp(uncertain)
@@ -164,7 +166,7 @@ export class ClusterCursor implements EngineCursor {
       snapshot.noteCheckedRead(part.start)
     }
     this.#startPart(at, after)
-    this.#local = store.engine.cursor(part, at, { reverse: this.#reverse, fillCache })
+    this.#local = store.engine.cursor(part, at, { reverse: this.#reverse, fillCache: this.fillCache })
     return ROW
   }
 

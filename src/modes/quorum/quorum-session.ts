@@ -129,7 +129,7 @@ export class QuorumSession implements TransactionParticipant {
   }
 
   #writesElsewhere(tx: Transaction): boolean {
-    return !tx.overlay.empty || this.#session.participants.some((other) => other !== this && other.hasWork(tx))
+    return !tx.overlay.empty || this.#session.participants.all.some((other) => other !== this && other.hasWork(tx))
   }
 
   /** Returns a reader of the mutations. Throws, before anything is written, unless every level can be met and the guards hold. */

@@ -82,6 +82,7 @@ export class StreamSession implements TransactionParticipant {
     if (this.#reading === undefined) {
       const tables = this.service.inUse ? this.#tablesToSync(tx, locks) : undefined
       if (!tables?.length) return END
+      this.#session.participants.activate()
       const request = { level: this.level!, tables, timeoutMs: this.timeoutMs }
       this.#reading = this.#waiting(this.service.call('readBarrier', request))
     }
@@ -126,6 +127,7 @@ export class StreamSession implements TransactionParticipant {
       if (tx.overlay.empty || tx.ended || this.onlyMerged) return END
       const tables = streamTables(this.#session.catalog)
       if (tables.size === 0) return END
+      this.#session.participants.activate()
       this.#written = writtenTables(tables, tx)
       // A rewrite of a table whose rows were all deleted writes nothing.
       if (this.altered.size > 0)

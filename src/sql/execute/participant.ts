@@ -29,12 +29,30 @@ export interface TransactionParticipant {
   settle?(): Step
 }
 
+/** Most sessions never use a participant, and visiting their idle state would take a tenth of a short transaction. */
+export class Participants {
+  /** They all get `admit`, `hasWork` and `prepare`. */
+  readonly all: readonly TransactionParticipant[]
+  /** They get the other calls. Empty until `activate`, and then `all`. */
+  active: readonly TransactionParticipant[] = []
+
+  constructor(all: readonly TransactionParticipant[]) {
+    this.all = all
+  }
+
+  /** `findParticipant` calls it. So must a participant that gains state in `admit` or `prepare`. */
+  activate(): void {
+    this.active = this.all
+  }
+}
+
 export interface Participating {
-  readonly participants: readonly TransactionParticipant[]
+  readonly participants: Participants
 }
 
 export function findParticipant<T>({ participants }: Participating, kind: new (...args: never[]) => T): T | undefined {
-  for (const participant of participants) if (participant instanceof kind) return participant
+  participants.activate()
+  for (const participant of participants.all) if (participant instanceof kind) return participant
   return undefined
 }
 
@@ -44,7 +62,7 @@ export function admitStatement(
   tx: Transaction,
   locks: readonly { readonly key: string }[],
 ): Step {
-  for (const participant of session.participants) {
+  for (const participant of session.participants.all) {
     if (participant.admit?.(tx, locks) !== WAIT) continue
     session.blocker = participant.blocker
     return WAIT
@@ -55,12 +73,11 @@ export function admitStatement(
 const noMarks: readonly number[] = []
 
 /** Allocates only if a participant has writes. */
-export function markParticipants({ participants }: Participating): readonly number[] {
-  for (const participant of participants)
-    if (participant.savepoint() !== 0) return participants.map((p) => p.savepoint())
+export function markParticipants({ participants: { active } }: Participating): readonly number[] {
+  for (const participant of active) if (participant.savepoint() !== 0) return active.map((p) => p.savepoint())
   return noMarks
 }
 
-export function rollBackParticipants({ participants }: Participating, marks: readonly number[]): void {
-  for (let i = 0; i < participants.length; i++) participants[i].rollbackTo(marks[i] ?? 0)
+export function rollBackParticipants({ participants: { active } }: Participating, marks: readonly number[]): void {
+  for (let i = 0; i < active.length; i++) active[i].rollbackTo(marks[i] ?? 0)
 }

@@ -31,7 +31,7 @@ import type { Eval, Execution } from '../execute/execution.ts'
 import { GeneratedValues } from '../execute/generated-values.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import type { MovableQuery, MovableRun, Mover } from '../execute/operators/movable.ts'
-import type { TransactionParticipant } from '../execute/participant.ts'
+import { Participants } from '../execute/participant.ts'
 import type { ReadRecorder } from '../execute/reads/read-recorder.ts'
 import type { Sequences } from '../execute/sequences.ts'
 import type { Terms } from '../execute/session.ts'
@@ -123,7 +123,7 @@ export class Session implements SqlSession, CommandContext {
   readonly spill: SpillSpace
   readonly deferred: DeferredChecks
   readonly timeouts: SessionTimeouts
-  readonly participants: readonly TransactionParticipant[]
+  readonly participants: Participants
   readonly epoch = new SessionEpoch()
   readonly casts = new Casts(this)
   readonly reading = new Reading(this, (text) => this.statementCache.knows(text))
@@ -199,7 +199,7 @@ export class Session implements SqlSession, CommandContext {
     this.spill = new DiskSpill(database.io, database.temporaryDirectory, database.encryptsSpill)
     this.timeouts = new SessionTimeouts(database.io.tasks, (error) => this.events.terminate(error))
     this.deferred = new DeferredChecks()
-    this.participants = database.services.flatMap((service) => service.participant?.(this) ?? [])
+    this.participants = new Participants(database.services.flatMap((service) => service.participant?.(this) ?? []))
     bindSession(this.types, { session: this })
     this.cachedSettings.read()
     this.startupWarnings = initializeSettings(this)
@@ -482,7 +482,7 @@ export class Session implements SqlSession, CommandContext {
     this.repetition.end()
     this.effects.clear()
     if (this.advisory.awaitReleases() === WAIT) return WAIT
-    for (const participant of this.participants) if (participant.settle?.() === WAIT) return WAIT
+    for (const participant of this.participants.active) if (participant.settle?.() === WAIT) return WAIT
     this.notifications.deliver()
     if (this.running !== undefined && this.latestStatement.text.length > knobs.largeMessageBytes)
       this.statements.trimUnnamed()
@@ -553,7 +553,7 @@ export class Session implements SqlSession, CommandContext {
   }
   #leave(): void {
     if (this.block.tx !== undefined && !this.block.tx.ended) this.block.abort()
-    for (const participant of this.participants) participant.end()
+    for (const participant of this.participants.active) participant.end()
     this.advisory.end()
     this.notifications.abort()
     this.notifications.end()

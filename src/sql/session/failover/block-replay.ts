@@ -134,7 +134,7 @@ export class BlockReplay {
   }
 
   #isUnrecorded(tx: OwnedTransaction): boolean {
-    return tx.overlay.empty && this.#session.participants.some((participant) => participant.hasWork(tx))
+    return tx.overlay.empty && this.#session.participants.all.some((participant) => participant.hasWork(tx))
   }
 
   /** @param error from the store's own commit, so no user has raised it */

@@ -103,7 +103,7 @@ export class SessionTokens {
   stamp(tx: OwnedTransaction): Step {
     const session = this.#session
     if (!session.cachedSettings.commitTokens && this.#token === undefined) return END
-    const spendsValues = session.replay.needsRecord && !session.participants.some((one) => one.hasWork(tx))
+    const spendsValues = session.replay.needsRecord && !session.participants.all.some((one) => one.hasWork(tx))
     const hasEffect = (spendsValues || session.notifications.mark.sent > 0) && tx.snapshotKind !== 'stale'
     if (tx.committing || tx.ended || (tx.overlay.empty && !hasEffect)) return END
     if (session.options.isCopy) throw leaveWorkerNow

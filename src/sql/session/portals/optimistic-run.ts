@@ -31,7 +31,8 @@ export function triesOptimism(plan: Plan): boolean {
 export function commitOptimistically(session: TransactionAccess & Waiting, plan: Plan): Step {
   const tx = session.block.tx!
   const sent = tx.committing
-  if (!sent && (session.deferred.mark.entries > 0 || session.participants.some((p) => p.hasWork(tx)))) throw abandoned
+  if (!sent && (session.deferred.mark.entries > 0 || session.participants.all.some((p) => p.hasWork(tx))))
+    throw abandoned
   session.replay.checkCommit(tx)
   session.commitTokens.stamp(tx)
   try {

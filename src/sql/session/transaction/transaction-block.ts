@@ -98,7 +98,8 @@ export class TransactionBlock {
     this.sequenceRecord = undefined
     // A commit with writes follows it in the log anyway.
     if (record !== undefined && tx.overlay.empty) return this.#wait({ blocker: { ready: () => record } })
-    for (const participant of session.participants) if (participant.prepare(tx) === WAIT) return this.#wait(participant)
+    for (const participant of session.participants.all)
+      if (participant.prepare(tx) === WAIT) return this.#wait(participant)
     let step: Step
     try {
       session.catalogWriter.prepare(tx)
@@ -118,7 +119,8 @@ export class TransactionBlock {
       return this.#wait(tx)
     }
     try {
-      for (const participant of session.participants) if (participant.commit() === WAIT) return this.#wait(participant)
+      for (const participant of session.participants.active)
+        if (participant.commit() === WAIT) return this.#wait(participant)
     } catch (error) {
       session.notifications.doubt()
       throw error
@@ -160,7 +162,7 @@ export class TransactionBlock {
       else this.#usage.rollbacks++
     }
     const logged = (this.tx?.commitTimestamp ?? 0) > 0
-    for (const participant of session.participants) participant.end()
+    for (const participant of session.participants.active) participant.end()
     if (committed && this.tx !== undefined) this.noteSeen(Math.max(this.tx.snapshot, this.tx.commitTimestamp))
     if (committed) session.effects.clear()
     session.commitTokens.endTransaction(this.tx)

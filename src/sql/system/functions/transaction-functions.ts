@@ -32,7 +32,11 @@ function currentId(session: WorkerContext): number {
 /** As in PostgreSQL, a transaction that has written or locked a row counts as having an id. */
 function hasId(session: WorkerContext): boolean {
   const { block, participants } = session
-  return transactionIdOf(session).isAssigned || block.open().hasWritten || participants.some((p) => p.savepoint() !== 0)
+  return (
+    transactionIdOf(session).isAssigned ||
+    block.open().hasWritten ||
+    participants.active.some((p) => p.savepoint() !== 0)
+  )
 }
 
 /** Returns the statement's snapshot timestamp. May suspend the expression. */

@@ -7,9 +7,11 @@ import { after, before, mock, test } from 'node:test'
 import { promiseHooks } from 'node:v8'
 import { DbError } from '../../src/base/index.ts'
 import { type Client, open, type Transaction } from '../../src/client/index.ts'
+import { QuorumSession } from '../../src/modes/quorum/quorum-session.ts'
 import { PlanBuilder } from '../../src/sql/plan/scope.ts'
 import { Group } from '../../src/storage/commit-log/group.ts'
 import { LsmEngine } from '../../src/storage/lsm/lsm-engine.ts'
+import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
 import { simCluster } from '../../src/testing/index.ts'
 import { SimSocket } from '../../src/testing/sim-network.ts'
 import { RowLockTable } from '../../src/transaction/row-lock-table.ts'
@@ -140,6 +142,52 @@ test('a temporary table needs neither locks nor searches for its rows', async ()
   await scratch(10)
   const [few, many] = [await scratch(100), await scratch(1000)]
   assert.deepEqual([many.searches, many.lockEntries], [few.searches, 0])
+})
+
+test('the rows of a temporary table that its transaction drops or truncates are not logged', async (t) => {
+  const { mock: entries } = t.mock.method(LsmEngine.prototype, 'apply')
+  const loggedBytes = async (sql: string) => {
+    entries.resetCalls()
+    await db.script(sql)
+    return entries.calls.reduce((sum, call) => sum + call.arguments[0].length, 0)
+  }
+  const fill = 'insert into scratch select g, md5(g::text) from generate_series(1, 2000) g'
+  const create = 'create temp table scratch (id int primary key, body text unique)'
+  assert.ok((await loggedBytes(`${create}; ${fill}; drop table scratch`)) < 10_000)
+  await db.query(create)
+  assert.ok((await loggedBytes(`${fill}; truncate scratch`)) < 10_000)
+  assert.ok((await loggedBytes(`begin; ${fill}; savepoint s; drop table scratch; rollback to s; commit`)) > 100_000)
+  await db.script('update scratch set id = -id; alter table scratch alter id type bigint')
+  assert.deepEqual((await db.query("select count(*)::int from scratch where id < 0 and body > ''")).rows, [
+    { count: 2000 },
+  ])
+  await db.query('drop table scratch')
+})
+
+test('a session that uses only ordinary tables leaves the other modes alone', async (t) => {
+  const { mock: ends } = t.mock.method(QuorumSession.prototype, 'end')
+  await using own = await open(':memory:')
+  await own.script('create table plain (id int primary key)')
+  await own.query('insert into plain values (1)')
+  assert.equal(ends.callCount(), 0)
+  await own.script("create table other (id int primary key) with (replication = 'quorum')")
+  await own.script(
+    'begin; insert into plain values (2); savepoint s; insert into other values (1); rollback to s; commit',
+  )
+  await own.query('insert into other values (2)')
+  assert.deepEqual((await own.query('table other')).rows, [{ id: 2 }])
+})
+
+test('validations and rewrites leave the block cache as it is', async (t) => {
+  await db.script(
+    `create table wide as select g as id, md5(g::text) as body from generate_series(1, 60000) g; checkpoint`,
+  )
+  const { mock: added } = t.mock.method(BlockCache.prototype, 'add')
+  await db.script('alter table wide add check (id > 0); alter table wide add primary key (id)')
+  const byDdl = added.callCount()
+  await db.query('checkpoint')
+  await db.query('select max(body) from wide')
+  assert.ok(4 * byDdl < added.callCount() - byDdl, `${byDdl} of ${added.callCount()} blocks`)
 })
 
 test("an exception block keeps its plans after the transaction's DDL", async () => {

@@ -5,7 +5,8 @@ import { MemoryGuard } from './memory-guard.ts'
 /** A process with a budget of 1,200 bytes, so its high mark is 1,100 and its low mark 1,000. */
 function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExplicit = true }) {
   const events: string[] = []
-  let evicted = 0
+  const timers: (() => void)[] = []
+  let [evicted, now] = [0, 1e6]
   const session = (name: string, used: number) => ({
     task: { usedMicros: 1, isLong: true },
     memory: { used },
@@ -14,8 +15,8 @@ function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExp
   const residentBytes = () => other + live + garbage + young + cache + evicted
   const guard = new MemoryGuard({
     io: {
-      clock: { monotonicMicros: () => 1e6 },
-      tasks: { heapBytes: 1e6 },
+      clock: { monotonicMicros: () => now },
+      tasks: { heapBytes: 1e6, after: (_ms: number, callback: () => void) => timers.push(callback) },
       machine: {
         footprint: () => ({ heapBytes: live + garbage + young, bufferBytes: cache + evicted }),
         residentBytes,
@@ -43,7 +44,13 @@ function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExp
     },
     plans: { shrinkTo() {} },
   })
-  return { guard, events }
+  /** Adds garbage, and runs the timer 100 ms later. Returns whether there was one. */
+  const tick = (bytes: number): boolean => {
+    garbage += bytes
+    now += 100_000
+    return timers.splice(0).map((timer) => timer()).length > 0
+  }
+  return { guard, events, tick }
 }
 
 function check(process: Parameters<typeof guarded>[0]): string {
@@ -75,4 +82,12 @@ test('a large allocation displaces garbage and the cache, or else is refused', (
 test('the largest statement fails if live objects take half of the budget', () => {
   assert.equal(check({ other: 400, live: 590, garbage: 200 }), 'collected')
   assert.equal(check({ other: 400, live: 610, garbage: 200 }), 'collected, large failed')
+})
+
+test('a process that grows near its budget is watched without turns of the scheduler, until it stops growing', () => {
+  const { guard, events, tick } = guarded({ other: 900 })
+  guard.check()
+  assert.deepEqual([tick(100), tick(50), events], [true, true, []])
+  assert.deepEqual([tick(100), events], [true, ['collected']])
+  assert.deepEqual([tick(0), tick(0), tick(0), tick(0)], [true, true, true, false])
 })

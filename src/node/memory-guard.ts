@@ -12,6 +12,8 @@ import type { ResidentGuard } from '../sql/session/memory/node-memory.ts'
 const periodMicros = 4_000
 /** A process that stays above the high mark without growing collects this often. */
 const retryMicros = 2_000_000
+/** The timer runs for this long after the process has last grown. */
+const watchMicros = 200_000
 
 export class MemoryGuard implements ResidentGuard {
   readonly #database: Database
@@ -26,6 +28,9 @@ export class MemoryGuard implements ResidentGuard {
   /** At the last reading: the resident bytes beyond this thread's heap and buffers. */
   #otherBytes = 0
   #readAt = Number.NEGATIVE_INFINITY
+  #lastResident = 0
+  #grewAt = Number.NEGATIVE_INFINITY
+  #isTimerSet = false
 
   /** The database's `io` must have a machine and threads. */
   constructor(database: Database) {
@@ -51,10 +56,24 @@ export class MemoryGuard implements ResidentGuard {
     const resident = io.machine!.residentBytes()
     this.#otherBytes = resident - heapBytes - bufferBytes
     this.#readAt = now
+    this.#watch(resident, now)
     this.#leastResident = Math.min(this.#leastResident, resident)
     const isDue = resident - this.#leastResident > this.#headroom / 4 || now - this.#collectedAt > retryMicros
     if (resident <= this.#total - this.#headroom) this.#relax(resident)
     else if (isDue && this.#reclaim(0) > this.#total - this.#headroom / 2) this.#reclaim(0)
+  }
+
+  /** Work that I/O completions drive allocates without a turn of the scheduler, and so do worker threads. */
+  #watch(resident: number, now: number): void {
+    if (resident > this.#lastResident) this.#grewAt = now
+    this.#lastResident = resident
+    if (this.#isTimerSet || resident < 0.7 * this.#total || now - this.#grewAt > watchMicros) return
+    this.#isTimerSet = true
+    this.#database.io.tasks.after(periodMicros / 1000, () => {
+      this.#isTimerSet = false
+      this.#checkedAt = Number.NEGATIVE_INFINITY
+      this.check()
+    })
   }
 
   makeRoom(bytes: number): boolean {

@@ -184,11 +184,13 @@ async function* loggedParts(
   transactionId: number,
 ): AsyncGenerator<Uint8Array> {
   const last = log.lastIndex(stream)
-  for (let from = first; last > 0 && from <= last; from += knobs.recoveredPartsPerRead) {
+  for (let from = first; last > 0 && from <= last;) {
     const parts: Uint8Array[] = []
-    await log.read(stream, from, Math.min(last, from + knobs.recoveredPartsPerRead - 1), (part) => {
+    const visit = (part: LogRecord): void => {
+      from = part.index + 1
       if (part.transactionId === transactionId && part.term === term) parts.push(new Uint8Array(part.payload))
-    })
+    }
+    await log.read(stream, from, last, visit, knobs.recoveredPartBytes)
     yield* parts
   }
 }

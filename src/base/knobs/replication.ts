@@ -84,8 +84,8 @@ export const replicationKnobs = {
   maxQuorumBatchKeys: threshold(4096, 2),
   /** The same limit in bytes. */
   maxQuorumBatchBytes: threshold(2 * 1024 * 1024, 256),
-  /** Parts of a standalone node's large commit that recovery reads at once. */
-  recoveredPartsPerRead: threshold(16, 1),
+  /** A standalone node reads the parts of a large commit from its log in pieces of about this size. */
+  recoveredPartBytes: threshold(2 << 20, 1),
   /** Unacknowledged Raft entries for one follower. */
   raftInflightBytes: threshold(4 << 20, 65_536),
   /** Raft entries in one message. A larger entry goes alone. */

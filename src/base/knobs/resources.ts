@@ -28,7 +28,7 @@ export const resourceKnobs = {
   memoryQuantumBytes: threshold(64 * 1024, 16),
   /** A process collects garbage when it is within this fraction of its memory budget. */
   memoryHeadroomShare: threshold(1 / 12, 1 / 6),
-  /** A server's CPU worker collects its young generation after a job once its buffers have grown by this much. */
+  /** A server's CPU worker collects its young generation once its buffers have grown by this much. */
   workerMinorGarbageBytes: threshold(2 * 1024 * 1024, 0),
   /** The same, for its whole heap. */
   workerMajorGarbageBytes: threshold(24 * 1024 * 1024, 1024 * 1024),

@@ -7,9 +7,10 @@ const tinyBudgetBytes = smallBudgetBytes / 4
 
 export const isSmall = ({ isExplicit, total }: MemoryBudget): boolean => isExplicit && total < smallBudgetBytes
 
-/** Returns the most CPU workers, or undefined for the default. Each has a heap of its own. */
-export function cpuWorkers(budget: MemoryBudget): number | undefined {
-  return !isSmall(budget) ? undefined : budget.total < tinyBudgetBytes ? 1 : 2
+/** Returns the limits of the CPU workers, each of which has a heap of its own. */
+export function workerLimits(budget: MemoryBudget): { workers?: number; workerGarbageBytes?: number } {
+  if (!isSmall(budget)) return {}
+  return { workers: budget.total < tinyBudgetBytes ? 1 : 2, workerGarbageBytes: budget.total / 64 }
 }
 
 /**

@@ -13,7 +13,7 @@ import { demoControl } from '../demo/demo-control.ts'
 import { refuseStores } from '../supervisor/store-plan.ts'
 import { missingCollectorFlags } from './collector-flags.ts'
 import { serveNode } from './serve-node.ts'
-import { cpuWorkers, restartWithFlags } from './small-budget.ts'
+import { restartWithFlags, workerLimits } from './small-budget.ts'
 
 export interface StartOptions {
   readonly data?: string
@@ -78,7 +78,7 @@ export async function runStart(options: StartOptions): Promise<void> {
   }
   refuseStores(config.data)
   await serveNode(config, {
-    io: nodeIo({ logLevel: config.log, workers: cpuWorkers(whole) }),
+    io: nodeIo({ logLevel: config.log, ...workerLimits(whole) }),
     stop: stopSignal(),
     demo: demoControl(),
   })

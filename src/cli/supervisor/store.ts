@@ -9,7 +9,7 @@ import { TcpSocket } from '../../io/node/node-network.ts'
 import type { Supervision } from '../../node/index.ts'
 import { serverBudget } from '../../node/index.ts'
 import { serveNode } from '../server/serve-node.ts'
-import { cpuWorkers } from '../server/small-budget.ts'
+import { workerLimits } from '../server/small-budget.ts'
 import type { FromStore, StoreStart, ToStore } from './messages.ts'
 
 export async function runStore(): Promise<void> {
@@ -21,7 +21,7 @@ export async function runStore(): Promise<void> {
   const [start] = (await once(process, 'message')) as [StoreStart]
   const link = new SupervisorLink(start)
   const budget = serverBudget(nodeIo({ logLevel: 'silent' }), start.config.memory, start.stores)
-  const io = nodeIo({ log: nodeLog(start.config.log).child({ store: start.number }), workers: cpuWorkers(budget) })
+  const io = nodeIo({ log: nodeLog(start.config.log).child({ store: start.number }), ...workerLimits(budget) })
   try {
     await serveNode(start.config, { io, stop: link.stop, supervision: link, onReady: () => link.ready() })
   } catch (error) {

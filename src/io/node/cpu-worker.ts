@@ -22,10 +22,14 @@ lowerThreadPriority(5)
 const turnMs = 0.2
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 let turnBegan = 0
+let turns = 0
+/** A merge decompresses many times its input, so a job's garbage cannot wait for its end. */
+const turnsPerCollection = 16
 
 /** Sleeps when the turn is over: for some 60 microseconds, or on a crowded machine for two turns. */
 function pause(): void {
   if (performance.now() - turnBegan < turnMs) return
+  if (++turns % turnsPerCollection === 0) collectGarbage()
   Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? 2 * turnMs : 0.001)
   turnBegan = performance.now()
 }
@@ -50,9 +54,11 @@ async function run(message: JobMessage): Promise<void> {
 
 /** The least size of this thread's buffers since it last collected its whole heap. */
 let baselineBytes = 0
+/** The same, since any collection. */
+let youngBaselineBytes = 0
 
 /**
- * Frees the buffers of finished jobs. V8 would wait for 64 MiB of them in each worker, which the main thread can neither see
+ * Frees the buffers that jobs have dropped. V8 would wait for 64 MiB of them in each worker, which the main thread can neither see
  * nor collect. Only a server has `gc`.
  */
 function collectGarbage(): void {
@@ -60,10 +66,16 @@ function collectGarbage(): void {
   if (gc === undefined) return
   const bytes = getHeapStatistics().external_memory
   baselineBytes = Math.min(baselineBytes, bytes)
-  if (bytes - baselineBytes > knobs.workerMajorGarbageBytes) {
+  youngBaselineBytes = Math.min(youngBaselineBytes, bytes)
+  if (bytes - baselineBytes > Math.min(knobs.workerMajorGarbageBytes, workerData.maxGarbageBytes)) {
     gc()
-    baselineBytes = getHeapStatistics().external_memory
-  } else if (bytes - baselineBytes > knobs.workerMinorGarbageBytes) gc({ type: 'minor' })
+    // It waits until the buffers are freed.
+    gc({ type: 'minor' })
+    baselineBytes = youngBaselineBytes = getHeapStatistics().external_memory
+  } else if (bytes - youngBaselineBytes > knobs.workerMinorGarbageBytes) {
+    gc({ type: 'minor' })
+    youngBaselineBytes = bytes
+  }
 }
 
 /** Finds the large buffers of an answer: views that own all of theirs. */

@@ -34,6 +34,8 @@ export interface NodeIoOptions {
   exit?: (status: number) => void
   /** Worker threads for CPU-bound jobs, at most; started when needed. Default: the cores, 1 to 4. */
   workers?: number
+  /** The most garbage that each of them keeps. */
+  workerGarbageBytes?: number
 }
 
 export interface NodeIo extends Io {
@@ -69,7 +71,7 @@ function createIo(options: NodeIoOptions, guest: NodeGuest | undefined): NodeIo 
   const recent = new LogHistory()
   const log = new RetainingLog(options.log ?? nodeLog(options.logLevel ?? 'info'), recent)
   const exit = options.exit ?? ((status: number) => process.exit(status))
-  const tasks = new NodeTasks(workers, guest === undefined)
+  const tasks = new NodeTasks(workers, guest === undefined, options.workerGarbageBytes)
   const disk = new NodeDisk((error) => io.fatal('the directory lock was lost', error))
   const random = new NodeRandom()
   const clock = new NodeClock()

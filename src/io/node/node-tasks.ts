@@ -18,9 +18,10 @@ export class NodeTasks implements Tasks {
   #isFrozen = false
 
   /** @param holdsProcess whether a pending timer keeps the process running */
-  constructor(workers: number, holdsProcess = true) {
+  constructor(workers: number, holdsProcess = true, workerGarbageBytes = Number.POSITIVE_INFINITY) {
     this.#holdsProcess = holdsProcess
     this.#pool = new WorkerPool(workers)
+    this.#pool.maxGarbageBytes = workerGarbageBytes
   }
 
   after(delayMs: number, callback: () => void): Timer {

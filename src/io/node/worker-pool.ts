@@ -53,6 +53,8 @@ const workerDescriptors = 16
 const stackSizeMb = 16
 
 export class WorkerPool {
+  /** A worker that starts from now on collects its whole heap after at most so many bytes of garbage. */
+  maxGarbageBytes = Number.POSITIVE_INFINITY
   readonly #size: number
   readonly #idleMs: number
   readonly #slots: Slot[] = []
@@ -125,7 +127,7 @@ export class WorkerPool {
     // Workers inherit --input-type from a program that was given as text, and then refuse to begin with a file.
     const worker = new Worker(`import(${JSON.stringify(body)})`, {
       eval: true,
-      workerData: { knobs, crowding: crowding.cell },
+      workerData: { knobs, crowding: crowding.cell, maxGarbageBytes: this.maxGarbageBytes },
       resourceLimits: { stackSizeMb },
     })
     const slot: Slot = { worker, job: undefined, timer: undefined }

@@ -49,6 +49,7 @@ export class BackupService implements DatabaseService {
       events: events && (() => events.databases()),
       syncEvents: (name) => events?.syncWithNodes(name, true),
       quorumReplicaCounts: (at) => quorumReplicaCounts(database, at),
+      batchBytes: Math.min(knobs.backupPartBytes, (database.store.budget?.memtable ?? Number.POSITIVE_INFINITY) / 2),
     }
     this.#scheduler = new PeriodicTask(database.io, 'backup scheduler', knobs.backupSchedulePollMs, async () =>
       forkOf ? undefined : this.#runSchedules(),

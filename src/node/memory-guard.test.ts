@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { MemoryGuard } from './memory-guard.ts'
 
 /** A process with a budget of 1,200 bytes, so its high mark is 1,100 and its low mark 1,000. */
-function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExplicit = true }) {
+function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExplicit = true, running = 2 }) {
   const events: string[] = []
   const timers: (() => void)[] = []
   let [evicted, now] = [0, 1e6]
@@ -33,8 +33,11 @@ function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExp
       },
     },
     store: { budget: { isExplicit, total: 1200 } },
-    sessions: new Set([session('small', 10), session('large', 300)]),
+    sessions: new Set([session('large', 300), session('small', 10)].slice(0, running)),
     memory: {
+      get isScarce() {
+        return cache === 0
+      },
       exhausted() {},
       noteExcess(bytes: number) {
         evicted = Math.max(0, Math.min(cache, bytes))
@@ -90,4 +93,10 @@ test('a process that grows near its budget is watched without turns of the sched
   assert.deepEqual([tick(100), tick(50), events], [true, true, []])
   assert.deepEqual([tick(100), events], [true, ['collected']])
   assert.deepEqual([tick(0), tick(0), tick(0), tick(0)], [true, true, true, false])
+})
+
+test('the largest of several statements fails if nothing else brings the process below its high mark', () => {
+  assert.match(check({ other: 1110 }), /large failed$/)
+  assert.doesNotMatch(check({ other: 1110, running: 1 }), /failed/)
+  assert.doesNotMatch(check({ other: 1050, cache: 60 }), /failed/)
 })

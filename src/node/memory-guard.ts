@@ -2,12 +2,14 @@
  * Keeps the process's resident memory within its budget, because accounts see neither garbage nor every allocation.
  *
  *   budget        ─ headroom for what is allocated between two checks
- *   high mark     ─ above it the guard collects garbage. If that is not enough, operators spill and large reservations fail
+ *   high mark     ─ above it the guard collects garbage. If that is not enough, operators spill and large statements fail
  *   low mark      ─ the cache shrinks until a collection ends here, so that the next one is not due at once
  */
 import { knobs, probe } from '../base/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import type { ResidentGuard } from '../sql/session/memory/node-memory.ts'
+
+type Session = NonNullable<ReturnType<Database['sessions']['get']>>
 
 const periodMicros = 4_000
 /** A process that stays above the high mark without growing collects this often. */
@@ -60,7 +62,14 @@ export class MemoryGuard implements ResidentGuard {
     this.#leastResident = Math.min(this.#leastResident, resident)
     const isDue = resident - this.#leastResident > this.#headroom / 4 || now - this.#collectedAt > retryMicros
     if (resident <= this.#total - this.#headroom) this.#relax(resident)
-    else if (isDue && this.#reclaim(0) > this.#total - this.#headroom / 2) this.#reclaim(0)
+    else if (isDue) this.#shrink()
+  }
+
+  /** The second collection frees the blocks that the first has evicted. A statement that runs alone is spared. */
+  #shrink(): void {
+    const highMark = this.#total - this.#headroom
+    if (this.#reclaim(0) <= highMark || this.#reclaim(0) <= highMark) return
+    if (this.#database.memory.isScarce && this.#longStatements().length > 1) this.#failLargest(this.#leastHeap)
   }
 
   /** Work that I/O completions drive allocates without a turn of the scheduler, and so do worker threads. */
@@ -108,10 +117,15 @@ export class MemoryGuard implements ResidentGuard {
     if (this.#leastHeap > Math.min(0.7 * io.tasks.heapBytes, this.#total / 2)) this.#failLargest(this.#leastHeap)
   }
 
+  #longStatements(): Session[] {
+    const sessions = [...this.#database.sessions.values()]
+    return sessions.filter(({ task, cancelled }) => task.usedMicros > 0 && task.isLong && cancelled === undefined)
+  }
+
   #failLargest(heapBytes: number): void {
-    const { sessions, memory, plans } = this.#database
+    const { memory, plans } = this.#database
     plans.shrinkTo(0)
-    const running = [...sessions.values()].filter(({ task }) => task.usedMicros > 0 && task.isLong)
+    const running = this.#longStatements()
     const isAccounted = running.some((session) => session.memory.used > heapBytes / 16)
     const sizeOf = (session: (typeof running)[number]): number =>
       isAccounted ? session.memory.used : session.task.usedMicros

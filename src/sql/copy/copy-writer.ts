@@ -1,20 +1,21 @@
 /**
  * Writes the rows of COPY FROM (copy-in.ts). They are queued, and go to the batch writer together. The row writer gets those that it
- * declines, those of BEFORE triggers, and those whose locks take requests, which dry runs collect.
+ * declines, and those of BEFORE triggers.
  */
-import { DbError, knobs, thread, WAIT, YIELD } from '../../base/index.ts'
+import { DbError, knobs, ROW, type Step, thread, WAIT, YIELD } from '../../base/index.ts'
 import { ValueSlice } from '../../encoding/index.ts'
 import { batchCapacity } from '../../transaction/index.ts'
 import { checkParentsLater, referencingColumns } from '../execute/constraints/foreign-keys.ts'
 import type { TableTriggers } from '../execute/constraints/triggers.ts'
 import { Account, type Execution } from '../execute/execution.ts'
+import { needsOf } from '../execute/modify/batch-input.ts'
+import { BatchLocks, takesBatches } from '../execute/modify/batch-locks.ts'
 import { unlessFailing } from '../execute/modify/batch-rows.ts'
 import { type BatchWrite, batchInsertion } from '../execute/modify/batch-writer.ts'
 import { isBacklogged } from '../execute/modify/row-locks.ts'
 import type { RowWriter, Writing } from '../execute/modify/row-writer.ts'
 import { forEachPrefetched } from '../execute/prefetch.ts'
 import type { Progress } from '../execute/progress.ts'
-import { settled } from '../execute/settled.ts'
 import { isDry, type SequenceValue } from '../execute/speculation.ts'
 import { Arena } from '../execute/vector/arena.ts'
 import { BareBatch, type Batch } from '../execute/vector/batch.ts'
@@ -79,7 +80,7 @@ export class CopyWriter {
     this.#locate = locate
     this.#memory = Account.unlimited(x.session)
     this.appends = writer.appendable && triggers === undefined && !isPartitioned
-    if (!isPartitioned && !callsRoutines && !hasBeforeTriggers(writer) && !x.tx.isRemote() && !thread.isWorker)
+    if (!isPartitioned && !callsRoutines && !hasBeforeTriggers(writer) && takesBatches(x, writer) && !thread.isWorker)
       this.#prepare = batchInsertion(x, writer, { mayAppend: this.appends, isComplete: true })
     writer.onRepeatedRow = (y, { values, line }) => locate(writer.duplicate(y, values, access.primary), '', line)
   }
@@ -144,12 +145,25 @@ export class CopyWriter {
     const x = this.#x
     const batch =
       rows.length < knobs.minCopyBatchRows ? undefined : unlessFailing(() => this.#prepare!(this.#columnsOf(rows)))
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i]
-      if (x.tick()) yield YIELD
-      if (batch?.write(i, row.line) === undefined) yield* this.#append(row) ? settled(undefined) : this.#write(row)
-      else if (this.#triggers !== undefined) yield* this.#written(row.writer, row.values)
-      else checkParentsLater(x, row.writer.options.access, row.values, undefined)
+    const { access, unordered } = this.#writer.options
+    const locks = x.tx.isRemote() ? new BatchLocks(x, (_, i) => this.#write(rows[i]), unordered.length > 0) : undefined
+    locks?.start(rows.length, batch && (() => needsOf(batch, rows.length)))
+    try {
+      for (let i = 0; i < rows.length; i++) {
+        const row = rows[i]
+        for (let step: Step; locks !== undefined && (step = locks.before(x, i)) !== ROW;) yield step
+        if (x.tick()) yield YIELD
+        const { blocker } = x.tx
+        if (batch?.write(i, row.line) !== undefined) {
+          if (this.#triggers !== undefined) yield* this.#written(row.writer, row.values)
+          else checkParentsLater(x, access, row.values, undefined)
+        } else if (!this.#append(row)) {
+          if (locks !== undefined && x.tx.blocker === blocker) yield* locks.beforeDeclined(x, i)
+          yield* this.#write(row)
+        }
+      }
+    } finally {
+      locks?.finish()
     }
     yield* this.catchUp()
   }

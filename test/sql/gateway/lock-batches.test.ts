@@ -49,6 +49,23 @@ test('each kind of write takes a round trip for a full batch, and hardly any row
   for (const mock of written) assert.ok(mock.callCount() < 30, `${mock.callCount()} single rows`)
 })
 
+test('COPY locks a batch with a round trip, and names the line of a duplicate', async (t) => {
+  const [cluster, db] = await start(t)
+  const written = (['put', 'append'] as const).map((name) => t.mock.method(RowWriter.prototype, name).mock)
+  const copy = (idOf: (i: number) => number) =>
+    db.copyIn('copy t from stdin', [Array.from({ length: rows }, (_, i) => `${idOf(i)}\t0\t${idOf(i)}\n`).join('')])
+  for (const idOf of [(i: number) => -1 - ((i * 7) % rows), (i: number) => rows + 1 + i]) {
+    const trips = await countTrips(cluster, () => copy(idOf))
+    assert.ok(trips <= 20, `${trips} round trips`)
+  }
+  for (const mock of written) assert.ok(mock.callCount() < 30, `${mock.callCount()} single rows`)
+  await assert.rejects(
+    copy((i) => (i === 3000 ? 17 : 3 * rows + i)),
+    { sqlstate: '23505', where: /line 3001/ },
+  )
+  assert.equal(await one(db, unlocked), 3 * rows)
+})
+
 test('generated values and secondary arbiters are written in batches, and each value is drawn once', async (t) => {
   const [cluster, db] = await start(t)
   await db.script(`create table s (id serial primary key, ref uuid default gen_random_uuid(), n int);

@@ -85,9 +85,12 @@ export class CopyWriter {
     writer.onRepeatedRow = (y, { values, line }) => locate(writer.duplicate(y, values, access.primary), '', line)
   }
 
-  /** Whether rows wait for more rows, even when the client's input is used up. */
+  /**
+   * Whether rows wait for more rows, even when the client's input is used up. A writer without locks gets no dry runs, because
+   * its writes lie outside the transaction's store and would not be undone.
+   */
   get fillsWindows(): boolean {
-    return this.#x.tx.isRemote('lock')
+    return this.#writer.locks && this.#x.tx.isRemote('lock')
   }
 
   get isEmpty(): boolean {

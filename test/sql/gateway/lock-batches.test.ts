@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { probeCounts, setKnobs } from '../../../src/base/index.ts'
 import type { Client } from '../../../src/client/index.ts'
+import { QuorumSession } from '../../../src/modes/quorum/quorum-session.ts'
 import { RowWriter } from '../../../src/sql/execute/modify/row-writer.ts'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
 import { RowLocks } from '../../../src/transaction/partitions/locks/row-locks.ts'
@@ -64,6 +65,19 @@ test('COPY locks a batch with a round trip, and names the line of a duplicate', 
     { sqlstate: '23505', where: /line 3001/ },
   )
   assert.equal(await one(db, unlocked), 3 * rows)
+})
+
+test('COPY writes each row of a local or quorum table once', async (t) => {
+  const [, db] = await start(t)
+  const { mock: added } = t.mock.method(QuorumSession.prototype, 'add')
+  for (const mode of ['local', 'quorum']) {
+    await db.query(
+      `create table ${mode}_rows (id text primary key default ulid(), n int) with (replication = '${mode}')`,
+    )
+    await db.copyIn(`copy ${mode}_rows (n) from stdin`, ['1\n'.repeat(100)])
+    assert.equal(await one(db, `select sum(n)::int from ${mode}_rows`), 100)
+  }
+  assert.equal(added.callCount(), 100)
 })
 
 test('generated values and secondary arbiters are written in batches, and each value is drawn once', async (t) => {

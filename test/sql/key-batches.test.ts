@@ -111,6 +111,30 @@ test('batches give the rows, trigger order and errors of single checks', async (
   await compare(beginning(app, 'repeatable read'), ['keyBatches', 'packedChecks'])
 })
 
+const unindexed = schema.replaceAll(/create index on \w+ \((box|part|code|up)\);/g, '')
+
+test('so do batches whose children have no index', async () => {
+  await using s = await server(small)
+  await s.admin.query(unindexed)
+  await compare(beginning(s.admin, 'read committed'), ['hashedChildren', 'keyBatchAbandoned'])
+})
+
+test('children without an index are scanned once, whatever their key', async (t) => {
+  await using s = await server()
+  await s.admin.query(`create extension citext; create table box (id int, code citext, primary key (id, code));
+    create table part (code citext, box int2, foreign key (box, code) references box on delete cascade) partition by hash (box);
+    create table odd partition of part for values with (modulus 2, remainder 1);
+    create table even partition of part for values with (modulus 2, remainder 0);
+    insert into box select g / 2, chr(97 + g % 2) from generate_series(0, 59) g;
+    insert into part select nullif(chr(65 + g % 3), 'C'), g / 3 % 30 from generate_series(0, 899) g`)
+  const scans = t.mock.method(LsmEngine.prototype, 'cursor').mock
+  await s.admin.query("delete from box where id < 20 and code = 'a'")
+  assert.ok(scans.callCount() < 10, `${scans.callCount()} scans`)
+  const left =
+    "select string_agg(concat(code, n), ' ' order by code) from (select code, count(*) n from part group by 1) s"
+  assert.equal(await s.admin.one(left), 'A100 B300 300')
+})
+
 test('a batch that meets a locked child holds no later one while it waits', async () => {
   await using s = await server(small)
   await s.admin.query(schema)
@@ -200,12 +224,13 @@ test('a cascade whose rows have large values, or have changed', async (t) => {
   assert.equal(await s.admin.one('select count(*)::int from part'), 0)
 })
 
-test('batches at a gateway, with split tables', async (t) => {
-  setKnobs(small)
-  t.after(() => setKnobs())
-  await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
-  const db = cluster.connect(gateway)
-  await db.script(schema)
-  await splitAround(cluster, [['box', 30], ['part', 100], ['label']])
-  await compare(() => db.begin(), ['keyBatches', 'lockBatch'])
-})
+for (const [how, tables] of Object.entries({ with: schema, without: unindexed }))
+  test(`batches at a gateway, on split tables ${how} indexes`, async (t) => {
+    setKnobs(small)
+    t.after(() => setKnobs())
+    await using cluster = await simCluster({ nodes: 3, seed: 1, callTimeout: '10m' })
+    const db = cluster.connect(gateway)
+    await db.script(tables)
+    await splitAround(cluster, [['box', 30], ['part', 100], ['label']])
+    await compare(() => db.begin(), ['keyBatches', 'lockBatch'])
+  })

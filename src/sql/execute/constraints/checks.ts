@@ -207,10 +207,11 @@ function* runQueue(x: Execution, queue: (Check | undefined)[]): Checking {
       if (check.batched !== undefined && i >= batchEnd) {
         batchEnd = i + 1
         while (batchEnd < end && queue[batchEnd]?.batched !== undefined) batchEnd++
-        if (mayBatch(x, batchEnd - i)) {
+        const checks = queue.slice(i, batchEnd) as BatchedCheck[]
+        if (mayBatch(x, checks)) {
           prefetcher?.finish()
           item = window.length
-          if (yield* new KeyBatch(x, queue.slice(i, batchEnd) as BatchedCheck[]).run()) {
+          if (yield* new KeyBatch(x, checks).run()) {
             queue.fill(undefined, i, batchEnd)
             continue
           }

@@ -5,13 +5,14 @@
  *   no child may remain      read the children's index
  *   children are deleted     read their index, sort their keys, lock them, then delete them
  *
+ * Children without an index are found by one scan of their table (hashed-children.ts).
  * A batch neither waits for a row lock nor raises a violation. If it would have to, it leaves all its checks to foreign-keys.ts,
  * which runs them in order. Only rows without triggers are deleted here, and their own checks are queued in that order too.
  */
 import { END, knobs, probe, ROW, type Step, since, thread, WAIT, YIELD } from '../../../base/index.ts'
 import { ByteWriter, copyOf } from '../../../encoding/index.ts'
 import { UsageCounters } from '../../../monitoring/usage-counters.ts'
-import { ExternalSorter, maxKeyBytes, RunMerge } from '../../../storage/index.ts'
+import { type EntryBatch, ExternalSorter, maxKeyBytes, RunMerge } from '../../../storage/index.ts'
 import { forKeyShare, forUpdate, rowShare } from '../../../transaction/index.ts'
 import type { Constraint } from '../../catalog/descriptors.ts'
 import type { Value } from '../../types/type.ts'
@@ -20,10 +21,12 @@ import type { Execution } from '../execution.ts'
 import { suffixStart } from '../included-columns.ts'
 import { lock } from '../modify/row-locks.ts'
 import type { RowWriter, Writing } from '../modify/row-writer.ts'
-import { childIndex } from '../scan/child-scan.ts'
+import { childIndex, lacksChildIndex } from '../scan/child-scan.ts'
 import { MergeLookup } from '../scan/merge-lookup.ts'
+import { settled } from '../settled.ts'
 import type { IndexAccess, TableAccess } from '../tables.ts'
 import { keyAs, lockRelated, type Reference, statementTriggers, tableWith, type WriterOf } from './foreign-keys.ts'
+import { HashedChildren } from './hashed-children.ts'
 import { SortedCascade } from './sorted-cascade.ts'
 
 /** Describes a check that a batch may run. */
@@ -47,7 +50,8 @@ interface Group {
 /** The other side of a group's foreign key. */
 interface Target {
   readonly table: TableAccess
-  readonly index: IndexAccess
+  /** Undefined: the children have none. */
+  readonly index: IndexAccess | undefined
   readonly columns: readonly number[]
   readonly writer?: RowWriter
 }
@@ -55,8 +59,15 @@ interface Target {
 const noValue = new Uint8Array(0)
 
 /** Under SERIALIZABLE a batch could not give its locks back, and a worker thread validates only point reads. */
-export function mayBatch({ tx }: Execution, checks: number): boolean {
-  if (checks < (tx.isRemote('lock') ? knobs.minRemoteKeyBatchChecks : knobs.minKeyBatchChecks)) return false
+export function mayBatch({ tx, session }: Execution, checks: readonly BatchedCheck[]): boolean {
+  const scansTable = ({ batched }: BatchedCheck): boolean => {
+    const child = batched.kind === 'parent' ? undefined : session.catalog.relation(batched.child.oid)
+    return (
+      child !== undefined && lacksChildIndex(session.tables.access(session.catalog, child), batched.constraint.columns)
+    )
+  }
+  const least = tx.isRemote('lock') ? knobs.minRemoteKeyBatchChecks : knobs.minKeyBatchChecks
+  if (checks.length < least && (checks.length < knobs.minHashedChildChecks || !checks.some(scansTable))) return false
   return (
     knobs.keyBatches &&
     tx.store.versionGate.allows(since.lockBatches) &&
@@ -111,10 +122,8 @@ export class KeyBatch {
     const toLock: { readonly group: Group; readonly target: Target; readonly rows: ExternalSorter }[] = []
     for (const group of groups) {
       const target = yield* this.#targetOf(group.check)
-      const keys = target && (yield* this.#sortKeys(group, target))
-      if (target === undefined || keys === undefined) return false
-      const rows = group.check.kind === 'parent' ? keys : yield* this.#findChildren(keys, target)
-      if (rows === undefined) return false
+      const rows = target && (yield* this.#rowsOf(group, target))
+      if (target === undefined || rows === undefined) return false
       if (rows.count > 0) toLock.push({ group, target, rows })
     }
     const locks = x.tx.lockCount
@@ -133,6 +142,14 @@ export class KeyBatch {
     yield* cascade.queueChecks()
     if (isDone) for (const group of groups) this.#countScans(group)
     return isDone
+  }
+
+  /** Returns the rows to lock: parents, or children to delete. */
+  *#rowsOf(group: Group, target: Target): Writing<ExternalSorter | undefined> {
+    const { index } = target
+    if (index === undefined) return yield* this.#scanChildren(group, target)
+    const keys = yield* this.#sortKeys(group, target, index)
+    return keys === undefined || group.check.kind === 'parent' ? keys : yield* this.#findChildren(keys, target)
   }
 
   /** Leaves out the keys that a NULL exempts. */
@@ -158,7 +175,7 @@ export class KeyBatch {
     return groups
   }
 
-  /** Locks the other table. Returns undefined if it has no index that a merge can use, or its rows need their order. */
+  /** Locks the other table. Returns undefined if its index does not suit a merge, or its rows need their order. */
   *#targetOf(check: KeyCheck): Writing<Target | undefined> {
     const x = this.#x
     const { session } = x
@@ -181,7 +198,8 @@ export class KeyBatch {
     const table = session.tables.access(session.catalog, now)
     const index = childIndex(table, constraint.columns)
     const writer = check.kind === 'cascade' ? writerOf(child.oid) : undefined
-    if (index === undefined || table.tableLayout !== undefined) return undefined
+    if (index === undefined && !lacksChildIndex(table, constraint.columns)) return undefined
+    if (table.tableLayout !== undefined) return undefined
     if (writer !== undefined && (!writer.deletesInAnyOrder || statementTriggers(x, check, writerOf))) return undefined
     session.relyOn(child.oid)
     return { table, index, columns: constraint.columns, writer }
@@ -199,28 +217,37 @@ export class KeyBatch {
     return sorter
   }
 
-  /** Returns the prefixes in the target's index, tagged with their positions. Undefined if a key can have no parent. */
-  *#sortKeys({ check, members }: Group, { table, index, columns }: Target): Writing<ExternalSorter | undefined> {
-    const x = this.#x
-    const key = this.#key
-    const sorter = this.#newSorter()
+  /** Returns a function that gives a check's key in the target's types, and notes it. Undefined: no row can have it. */
+  #converter(check: KeyCheck, { table, columns }: Target): (position: number) => readonly Value[] | undefined {
     const from = check.table.descriptor
     const fromColumns = check.kind === 'parent' ? check.constraint.columns : check.constraint.foreign!.columns
-    const order = columns.map((_, i) => columns.indexOf(index.info.columns[i].column))
     const hasSameTypes = columns.every(
       (c, i) => table.descriptor.columns[c - 1].type === from.columns[fromColumns[i] - 1].type,
     )
-    for (const position of members) {
+    return (position) => {
       const { values } = this.#checks[position]
       const wanted = hasSameTypes
         ? values
-        : keyAs(x, values.slice(0, columns.length), from, fromColumns, table.descriptor, columns)
+        : keyAs(this.#x, values.slice(0, columns.length), from, fromColumns, table.descriptor, columns)
+      return wanted && (this.#wanted[position] = wanted)
+    }
+  }
+
+  /** Returns the prefixes in the target's index, tagged with their positions. Undefined if a key can have no parent. */
+  *#sortKeys({ check, members }: Group, target: Target, index: IndexAccess): Writing<ExternalSorter | undefined> {
+    const x = this.#x
+    const key = this.#key
+    const sorter = this.#newSorter()
+    const { columns } = target
+    const order = columns.map((_, i) => columns.indexOf(index.info.columns[i].column))
+    const convert = this.#converter(check, target)
+    for (const position of members) {
+      const wanted = convert(position)
       if (wanted === undefined && check.kind === 'parent') return undefined
       if (wanted === undefined) continue
       index.codec.start(key)
       for (let i = 0; i < order.length; i++) if (index.codec.write(i, wanted[order[i]], key)) return undefined
       if (key.length > maxKeyBytes) return undefined
-      this.#wanted[position] = wanted
       sorter.add(key.buffer, key.length, noValue, 0, 0, position)
       if (x.tick()) yield YIELD
     }
@@ -263,6 +290,30 @@ export class KeyBatch {
     return lookup.hasGivenUp ? undefined : yield* this.#finish(rows)
   }
 
+  /** As `findChildren`, without an index. */
+  *#scanChildren({ check, members }: Group, target: Target): Writing<ExternalSorter | undefined> {
+    const x = this.#x
+    const { table, columns, writer } = target
+    const [children, convert] = [new HashedChildren(table, columns), this.#converter(check, target)]
+    for (const position of members) {
+      const wanted = convert(position)
+      if (wanted !== undefined) children.add(wanted, position)
+      if (x.tick()) yield YIELD
+    }
+    const [rows, key, rank] = [this.#newSorter(), this.#key, new ByteWriter(4)]
+    const most = writer === undefined ? 0 : SortedCascade.maxRows(x, table)
+    const add = ({ slabs, slab, keyStart, keyEnd }: EntryBatch, at: number, position: number): boolean => {
+      if (rows.count >= most) return false
+      key.reset()
+      key.words(slabs[slab[at]], keyStart[at], keyEnd[at])
+      rank.u32At(0, rows.count)
+      rows.addWords(key.slab, key.length, rank.slab, 0, 4, position)
+      return true
+    }
+    const settle = (): Writing => (rows.backlog === undefined ? settled(undefined) : awaited(x, rows.backlog))
+    return (yield* children.scan(x, add, settle)) ? yield* this.#finish(rows) : undefined
+  }
+
   /** Returns false if some row cannot be locked at once. */
   *#lock(rows: ExternalSorter, mode: number): Writing<boolean> {
     const x = this.#x
@@ -301,7 +352,7 @@ export class KeyBatch {
   #countScans({ check, members }: Group): void {
     if (check.kind === 'parent') return
     const { catalog, tables } = this.#x.session
-    const index = childIndex(tables.access(catalog, catalog.relationOf(check.child.oid)), check.constraint.columns)!
-    this.#x.session.service(UsageCounters).scansOf(index.descriptor.oid).count += members.length
+    const index = childIndex(tables.access(catalog, catalog.relationOf(check.child.oid)), check.constraint.columns)
+    this.#x.session.service(UsageCounters).scansOf((index?.descriptor ?? check.child).oid).count += members.length
   }
 }

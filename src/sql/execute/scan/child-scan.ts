@@ -142,13 +142,19 @@ export function childIndex(table: TableAccess, columns: readonly number[], decid
   )
 }
 
+/** Whether every search for a key's children reads the whole table. A partial index may serve some keys. */
+export function lacksChildIndex(table: TableAccess, columns: readonly number[]): boolean {
+  return ![table.primary, ...table.indexes].some((index) => index !== undefined && beginsWith(index, columns))
+}
+
+function beginsWith({ info }: IndexAccess, columns: readonly number[]): boolean {
+  const first = info.columns.slice(0, columns.length)
+  return first.length === columns.length && first.every((c) => columns.includes(c.column))
+}
+
 function covers(index: IndexAccess, columns: readonly number[], decide?: Decider): boolean {
-  const { info } = index
-  return (
-    (info.predicate === undefined || isImplied(info.predicate, columns, decide)) &&
-    info.columns.length >= columns.length &&
-    info.columns.slice(0, columns.length).every((c) => columns.includes(c.column))
-  )
+  const { predicate } = index.info
+  return (predicate === undefined || isImplied(predicate, columns, decide)) && beginsWith(index, columns)
 }
 
 /** Whether a predicate holds for every row that has no NULL in the columns. */

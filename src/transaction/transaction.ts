@@ -35,6 +35,9 @@ export const rerunStatement = Symbol('rerun')
 /** Returns the filter program to send with a remote scan, if there is one. */
 export type ScanProgram = () => Uint8Array | undefined
 
+/** See `Transaction.getLatest`. */
+export const unchangedSinceSnapshot: Timestamp = -1
+
 export interface ScanOptions {
   readonly reverse?: boolean
   /** Remote nodes may omit rows that the program rejects. */
@@ -79,7 +82,8 @@ export interface Transaction {
   get(key: Uint8Array, lockMode?: number): Step
   /**
    * Reads the newest committed version, with all own writes.
-   * @param since for a key that its writers do not lock: a version fetched at or after this timestamp is recent enough
+   * @param since for a key that its writers do not lock: a version fetched at or after this timestamp is recent enough.
+   *   `unchangedSinceSnapshot` accepts the snapshot's version
    */
   getLatest(key: Uint8Array, since?: Timestamp): Step
   /** Returns the timestamp of the newest committed version, deletions included, or -1 for WAIT. One within the snapshot may be overstated. */

@@ -126,13 +126,13 @@ test('children without an index are scanned once, whatever their key', async (t)
     create table odd partition of part for values with (modulus 2, remainder 1);
     create table even partition of part for values with (modulus 2, remainder 0);
     insert into box select g / 2, chr(97 + g % 2) from generate_series(0, 59) g;
-    insert into part select nullif(chr(65 + g % 3), 'C'), g / 3 % 30 from generate_series(0, 899) g`)
+    insert into part select nullif(chr(65 + g % 3), 'C'), g / 3 % 30 from generate_series(0, 8999) g`)
   const scans = t.mock.method(LsmEngine.prototype, 'cursor').mock
   await s.admin.query("delete from box where id < 20 and code = 'a'")
   assert.ok(scans.callCount() < 10, `${scans.callCount()} scans`)
   const left =
     "select string_agg(concat(code, n), ' ' order by code) from (select code, count(*) n from part group by 1) s"
-  assert.equal(await s.admin.one(left), 'A100 B300 300')
+  assert.equal(await s.admin.one(left), 'A1000 B3000 3000')
 })
 
 test('a batch that meets a locked child holds no later one while it waits', async () => {

@@ -12,8 +12,8 @@ export const executorKnobs = {
   minKeyBatchChecks: threshold(64, 2, 1),
   /** The same where locks need requests. Prefetching takes fewer round trips, but more CPU. */
   minRemoteKeyBatchChecks: threshold(2048, 2, 1),
-  /** The same where each check would scan the children's table. */
-  minHashedChildChecks: threshold(4, 1),
+  /** Fewer checks form a batch too, if their scans of a table without an index would read so many rows. */
+  minRescannedChildren: threshold(100_000, 1),
   /** A larger cascade into a table that is itself referenced runs row by row. */
   maxReferencedCascadeRows: threshold(262_144, 50),
   /** Requests after which a merge with keys on another node gives up, unless they have served many keys. */

@@ -148,8 +148,8 @@ export class CopyWriter {
     const x = this.#x
     const batch =
       rows.length < knobs.minCopyBatchRows ? undefined : unlessFailing(() => this.#prepare!(this.#columnsOf(rows)))
-    const { access, unordered } = this.#writer.options
-    const locks = x.tx.isRemote() ? new BatchLocks(x, (_, i) => this.#write(rows[i]), unordered.length > 0) : undefined
+    const { access } = this.#writer.options
+    const locks = x.tx.isRemote() ? new BatchLocks(x, (_, i) => this.#write(rows[i])) : undefined
     locks?.start(rows.length, batch && (() => needsOf(batch, rows.length)))
     try {
       for (let i = 0; i < rows.length; i++) {

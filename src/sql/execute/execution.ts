@@ -340,6 +340,6 @@ export interface NodeDescription {
 /** The part of a plan that tells which tables its execution uses. */
 export interface RunningPlan {
   readonly query: Query
-  readonly locks: readonly { readonly key: string }[]
+  readonly locks: readonly { readonly key: string; readonly mode: number }[]
   readonly writes: boolean
 }

@@ -105,6 +105,8 @@ export interface ExecutionSession extends SystemSession, Participating {
     readonly isReplica: boolean
     readonly isDump: boolean
   }
+  /** Returns an estimate. */
+  readonly tableRows: (oid: number, mayLag?: boolean) => number | undefined
   readonly block: {
     readonly tx: Pick<OwnedTransaction, 'id' | 'onEnd' | 'lockedTables' | 'unlockOutdated'> | undefined
     sequenceRecord: Promise<void> | undefined

@@ -24,7 +24,15 @@ import { abandoned } from '../batched-access.ts'
 import { keyText, textKey } from '../buffer/key-text.ts'
 import { forKeyShare, type LockOwner, rowExclusive } from '../lock-table.ts'
 import type { Intent, OwnedTransaction, Savepoint } from '../owned-transaction.ts'
-import { conflict, type Isolation, type RowLockPolicy, rowsEnd, type ScanProgram, storageEnd } from '../transaction.ts'
+import {
+  conflict,
+  type Isolation,
+  type RowLockPolicy,
+  rowsEnd,
+  type ScanProgram,
+  storageEnd,
+  unchangedSinceSnapshot,
+} from '../transaction.ts'
 import type { TransactionImage } from '../transaction-image.ts'
 import { type LatestScan, TransactionState } from '../transaction-state.ts'
 import type { ClusterStore } from './cluster-store.ts'
@@ -276,6 +284,7 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     const own = this.readOwn(key, Number.POSITIVE_INFINITY)
     if (own !== undefined) return own
     if (this.isMade(key)) return END
+    if (since === unchangedSinceSnapshot && !optimistic) return this.current.get(key)
     const version = optimistic ? optimistic.read(key) : this.locks.latest(key, since, true)
     return version === asAtSnapshot ? this.current.get(key) : this.give(version)
   }

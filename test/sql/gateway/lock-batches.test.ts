@@ -80,6 +80,28 @@ test('COPY writes each row of a local or quorum table once', async (t) => {
   assert.equal(added.callCount(), 100)
 })
 
+test('writes under an inverted index lock none of its entries, and see those of a row that changed meanwhile', async (t) => {
+  const [cluster, db, other] = await start(t)
+  await db.script('alter table t add tags int[]; update t set tags = array[id % 7]; create index on t using gin (tags)')
+  const single = t.mock.method(RowLocks.prototype, 'lockNow').mock
+  for (const sql of ["update t set tags = '{7}' where id % 2 = 0", 'delete from t where id % 3 = 0']) {
+    const trips = await countTrips(cluster, () => db.query(sql))
+    assert.ok(
+      trips <= 12 && single.callCount() < 30,
+      `${trips} round trips, ${single.callCount()} single locks: ${sql}`,
+    )
+  }
+  await using holder = await other.begin()
+  await holder.query("update t set tags = '{8}' where id in (1, 4001)")
+  const updated = db.query("update t set tags = '{9}'")
+  await cluster.advance('1s')
+  await holder.commit()
+  const { rowCount } = await updated
+  await db.query('set enable_seqscan = off')
+  const found = (tags: string) => one(db, `select count(*)::int from t where tags && '{${tags}}'`)
+  assert.deepEqual([await found('1,7,8'), await found('9')], [0, rowCount])
+})
+
 test('generated values and secondary arbiters are written in batches, and each value is drawn once', async (t) => {
   const [cluster, db] = await start(t)
   await db.script(`create table s (id serial primary key, ref uuid default gen_random_uuid(), n int);

@@ -1,7 +1,7 @@
 /** Finds the children of many parents in a table without an index for them: one scan, which probes a hash table of the keys. */
 import { END, getOrInsert, probe, WAIT, YIELD } from '../../../base/index.ts'
 import { OutOfLine } from '../../../encoding/index.ts'
-import type { EntryBatch } from '../../../storage/index.ts'
+import { batchCapacity, type EntryBatch } from '../../../storage/index.ts'
 import type { Value } from '../../types/type.ts'
 import type { Execution } from '../execution.ts'
 import type { Writing } from '../modify/row-writer.ts'
@@ -42,7 +42,7 @@ export class HashedChildren {
     probe('hashedChildren')
     const cursor = x.tx.cursor(rowSpan(this.#table.descriptor), { latest: 'again' })
     try {
-      for (let step = cursor.next(); step !== END; step = cursor.next()) {
+      for (let step = cursor.next(batchCapacity); step !== END; step = cursor.next(batchCapacity)) {
         if (step === WAIT) {
           x.blocker = cursor
           yield WAIT

@@ -60,14 +60,8 @@ const noValue = new Uint8Array(0)
 
 /** Under SERIALIZABLE a batch could not give its locks back, and a worker thread validates only point reads. */
 export function mayBatch({ tx, session }: Execution, checks: readonly BatchedCheck[]): boolean {
-  const scansTable = ({ batched }: BatchedCheck): boolean => {
-    const child = batched.kind === 'parent' ? undefined : session.catalog.relation(batched.child.oid)
-    return (
-      child !== undefined && lacksChildIndex(session.tables.access(session.catalog, child), batched.constraint.columns)
-    )
-  }
   const least = tx.isRemote('lock') ? knobs.minRemoteKeyBatchChecks : knobs.minKeyBatchChecks
-  if (checks.length < least && (checks.length < knobs.minHashedChildChecks || !checks.some(scansTable))) return false
+  if (checks.length < least && (checks.length === 1 || !repeatsScans(session, checks))) return false
   return (
     knobs.keyBatches &&
     tx.store.versionGate.allows(since.lockBatches) &&
@@ -75,6 +69,17 @@ export function mayBatch({ tx, session }: Execution, checks: readonly BatchedChe
     tx.isolation !== 'serializable' &&
     !thread.isWorker
   )
+}
+
+/** Whether the checks, one by one, would read a table without an index so often that one scan is worth a batch. */
+function repeatsScans(session: Execution['session'], checks: readonly BatchedCheck[]): boolean {
+  const { catalog, tables } = session
+  for (const { batched } of checks) {
+    const child = batched.kind === 'parent' ? undefined : catalog.relation(batched.child.oid)
+    if (!child?.storage || !lacksChildIndex(tables.access(catalog, child), batched.constraint.columns)) continue
+    if (checks.length * (session.tableRows(child.oid) ?? Infinity) >= knobs.minRescannedChildren) return true
+  }
+  return false
 }
 
 /** The result keeps nothing else of the batch alive. */

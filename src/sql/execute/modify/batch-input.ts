@@ -85,13 +85,14 @@ export class BatchInput {
     const { input, options } = modify
     const { batchRows, unordered } = writer.options
     const reader = new BatchReader(input, options.uses, () => false)
-    const readsTables = unordered.length > 0 || options.returning?.some(({ suspends }) => suspends) === true
+    const readsTables = options.returning?.some(({ suspends }) => suspends) === true
+    const expectsMore = (): boolean => readsTables || (unordered.length > 0 && x.tx.isRemote('read'))
     this.#registers = [...options.uses.intersection(input.produced())]
     this.#input = x.tx.isRemote() ? new FullBatches(reader, this.#registers) : reader
     this.#plan = plan
     this.#batchRows = batchRows
     this.#modify = modify
-    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, (y, row) => modify.dryRun(this.#load(y, row)), readsTables)
+    if (x.tx.isRemote()) this.#locks = new BatchLocks(x, (y, row) => modify.dryRun(this.#load(y, row)), expectsMore)
   }
 
   /** Moves to the next row. */

@@ -22,17 +22,18 @@ export function takesBatches({ tx }: Execution, writer: RowWriter): boolean {
  */
 export class BatchLocks {
   readonly #prefetcher: Prefetcher<Execution>
-  #needsMore: boolean
+  readonly #expectsMore: () => boolean
+  #needsMore = false
   /** `RunState.otherRequests` after the batch's first row, which may claim the table's tail. */
   #requests = 0
 
   /**
    * @param dryRun for a row of the batch
-   * @param needsMore the rows are known to read other keys than the announced ones
+   * @param expectsMore whether the rows are known to request other keys than the announced ones
    */
-  constructor({ tx }: Execution, dryRun: (x: Execution, row: number) => DryRun, needsMore: boolean) {
+  constructor({ tx }: Execution, dryRun: (x: Execution, row: number) => DryRun, expectsMore = () => false) {
     this.#prefetcher = tx.prefetcher({ locking: true, isEager: true, dryRun })!
-    this.#needsMore = needsMore
+    this.#expectsMore = expectsMore
   }
 
   /** Call before a batch's first row. @param needs see `Prefetcher.announce` */
@@ -45,7 +46,7 @@ export class BatchLocks {
   before(x: Execution, row: number): Step {
     const { otherRequests } = x.tx.run
     if (row <= 1) this.#requests = otherRequests
-    this.#needsMore ||= otherRequests !== this.#requests
+    this.#needsMore ||= otherRequests !== this.#requests || this.#expectsMore()
     return this.#needsMore && x.tx.isRemote('lock') ? this.#prefetcher.before(x, row) : ROW
   }
 

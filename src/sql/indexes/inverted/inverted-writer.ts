@@ -1,8 +1,9 @@
 /** Maintains inverted indexes. All of a row's tokens are in posting lists, or all are loose entries (list-format.ts). */
-import { ROW, sameBytes } from '../../../base/index.ts'
+import { getOrInsert, ROW, sameBytes, thread } from '../../../base/index.ts'
+import { rowExclusive, unchangedSinceSnapshot } from '../../../transaction/index.ts'
 import type { Execution } from '../../execute/execution.ts'
 import { type EntrySink, type RowVersion, type TermSink, TermWriter } from '../../execute/modify/index-writer.ts'
-import { latestEntry } from '../../execute/modify/row-locks.ts'
+import { latest, newest } from '../../execute/modify/row-locks.ts'
 import type { RowWriter, Writing } from '../../execute/modify/row-writer.ts'
 import { isDry } from '../../execute/speculation.ts'
 import { isSurelyNotNull } from '../../execute/vector/term.ts'
@@ -46,8 +47,24 @@ export class ListedWriter extends InvertedWriter {
     return (term !== undefined && isSurelyNotNull(x, term)) || this.columnValue(x, row, column) !== null
   }
 
+  /** A row's entries change only with the row, so this node's replica can answer for an unchanged one. */
   *#isLoose(x: Execution, token: Value, key: Uint8Array): Writing<boolean> {
-    return (yield* latestEntry(x, this.entryOf(token, key).copy(), key)) === ROW
+    const changedAt = x.tx.isRemote() ? yield* newest(x, key) : 0
+    // A dry run may not know the row's version yet.
+    const isUnchanged = (changedAt > 0 || isDry(x)) && changedAt <= x.tx.snapshot && this.#isInSnapshot(x)
+    return (yield* latest(x, this.entryOf(token, key).copy(), isUnchanged ? unchangedSinceSnapshot : changedAt)) === ROW
+  }
+
+  /** Whether the index was complete before the snapshot. A statement takes its own after it has locked its plan's tables. */
+  #isInSnapshot({ tx, plan, shared }: Execution): boolean {
+    const { build, table } = this.index.access.info
+    // A worker's reads for writes are made by the ordering thread, which has another snapshot.
+    if (tx.isolation !== 'read committed' || build !== undefined || thread.isWorker) return false
+    return getOrInsert(
+      shared,
+      this,
+      () => plan?.locks.some(({ key, mode }) => key === String(table) && mode >= rowExclusive) === true,
+    )
   }
 
   /** Only listed rows get a mark, so marks never outnumber the rows of the build. */

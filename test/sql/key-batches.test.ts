@@ -135,6 +135,19 @@ test('children without an index are scanned once, whatever their key', async (t)
   assert.equal(await s.admin.one(left), 'A1000 B3000 3000')
 })
 
+test('children under an inverted index are deleted in a batch', async () => {
+  await using s = await server()
+  await s.admin.query(`create table box (id int primary key); insert into box select generate_series(0, 199);
+    create table part (id int, box int references box on delete cascade, tags int[]);
+    insert into part select g, g % 200, array[g % 7] from generate_series(1, 5000) g`)
+  await s.admin.query('create index on part using gin (tags)')
+  await s.admin.query("update part set tags = '{7}' where id % 50 < 2")
+  assert.equal(await reached('keyBatches', () => s.admin.query('delete from box where id % 2 = 0')), 1)
+  await s.admin.query('set enable_seqscan = off')
+  const found = (tags: string) => s.admin.one(`select count(*)::int from part where tags && '{${tags}}'`)
+  assert.deepEqual([await found('7'), await found('0,1,2,3,4,5,6')], [100, 2400])
+})
+
 test('a batch that meets a locked child holds no later one while it waits', async () => {
   await using s = await server(small)
   await s.admin.query(schema)

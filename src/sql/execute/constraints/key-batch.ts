@@ -206,6 +206,8 @@ export class KeyBatch {
     if (index === undefined && !lacksChildIndex(table, constraint.columns)) return undefined
     if (table.tableLayout !== undefined) return undefined
     if (writer !== undefined && (!writer.deletesInAnyOrder || statementTriggers(x, check, writerOf))) return undefined
+    // Each row's index entries would take a request. Single checks prefetch them.
+    if (writer?.deletionWaits && x.tx.isRemote()) return undefined
     session.relyOn(child.oid)
     return { table, index, columns: constraint.columns, writer }
   }

@@ -87,7 +87,9 @@ export class RowWriter {
   readonly #format: RowFormat
   readonly #recorder: RowRecorder | undefined
   readonly #suspending: readonly CompiledIndex[]
-  readonly #deletionWaits: boolean
+  readonly #deletionMayLock: boolean
+  /** Whether a deletion may have to read or lock something first. */
+  readonly deletionWaits: boolean
   readonly #secondaryIndexes: ReadonlySet<number>
 
   constructor(options: WriterOptions, format: RowFormat = 1) {
@@ -97,10 +99,8 @@ export class RowWriter {
     this.#recorder = options.isRecorded ? new RowRecorder(options.access) : undefined
     const { indexes, unordered, exclusions } = options
     this.#suspending = [...indexes, ...unordered.map((w) => w.index), ...exclusions].filter((i) => i.suspends)
-    this.#deletionWaits =
-      this.#suspending.length > 0 ||
-      indexes.some(({ access }) => access.info.build !== undefined) ||
-      unordered.some((index) => index.deleteWaiting !== undefined)
+    this.#deletionMayLock = this.#suspending.length > 0 || indexes.some(({ access }) => access.info.build !== undefined)
+    this.deletionWaits = this.#deletionMayLock || unordered.some((index) => index.deleteWaiting !== undefined)
     this.#secondaryIndexes = new Set([...indexes, ...exclusions].map(({ access }) => access.descriptor.oid))
   }
 
@@ -111,7 +111,7 @@ export class RowWriter {
 
   /** Whether nothing shows the order in which rows are deleted, and `delete` waits for no other transaction. */
   get deletesInAnyOrder(): boolean {
-    return this.deletesByKey && !this.#deletionWaits && this.options.triggers === undefined
+    return this.deletesByKey && !this.#deletionMayLock && this.options.triggers === undefined
   }
 
   /** Whether the batch writer may stand in for this one, as far as the table's method and indexes decide. */
@@ -627,7 +627,7 @@ export class RowWriter {
 
   /** Begins when it is called (../settled.ts). */
   delete(x: Execution, key: Uint8Array, values: readonly Value[]): Writing {
-    if (this.#deletionWaits || mayHaveLargeValues(x.tx, key)) return this.#deleteSlowly(x, key, values)
+    if (this.deletionWaits || mayHaveLargeValues(x.tx, key)) return this.#deleteSlowly(x, key, values)
     if (!isDry(x)) {
       this.#recorder?.add(x, values, undefined)
       this.#deleteEntries(x, key, values)

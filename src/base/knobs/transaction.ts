@@ -41,7 +41,7 @@ export const transactionKnobs = {
   partitionsAhead: threshold(16, 1),
   /** A larger page leaves the cache once it is read. */
   keptPageBytes: threshold(16 * 1024, 16),
-  /** The age at which a participant asks for the outcome of its prepare. */
+  /** The age at which a participant asks for the outcome of its prepare, or whether chunks are still needed. */
   askOutcomeAfterMicros: threshold(1_000_000, 20_000),
   /** The age at which recovery aborts a prepare whose gateway does not respond. */
   abortPrepareAfterMicros: threshold(4_000_000, 100_000, 1_000_000),

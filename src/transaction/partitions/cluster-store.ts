@@ -403,11 +403,16 @@ export class ClusterStore extends StoreState implements TransactionStore {
         )
       }
       for (const { transaction, gateway, first, sinceMicros } of state.chunks.values()) {
-        const left = this.#isGone(gateway) || now - sinceMicros > knobs.abortChunksAfterMicros
-        if (!left || this.leaseholder.pending.isCommittingLarge(transaction)) continue
+        const age = now - sinceMicros
+        const isOverdue = this.#isGone(gateway) || age > knobs.abortChunksAfterMicros
+        if (age < knobs.askOutcomeAfterMicros && !isOverdue) continue
+        if (this.leaseholder.pending.isCommittingLarge(transaction)) continue
+        // Chunks keep their partition from splitting, so a gateway that has restarted is asked early.
         this.#once(`${transaction} in ${id}`, async () => {
-          if (await this.#isAbandoned(gateway, transaction, sinceMicros))
-            await this.leaseholder.commits.resolve({ transaction, timestamp: 0, key: first })
+          const isAbandoned = isOverdue
+            ? await this.#isAbandoned(gateway, transaction, sinceMicros)
+            : await this.#hasEndedAt(gateway, transaction)
+          if (isAbandoned) await this.leaseholder.commits.resolve({ transaction, timestamp: 0, key: first })
         })
       }
       for (const record of state.records.values()) {
@@ -473,6 +478,10 @@ export class ClusterStore extends StoreState implements TransactionStore {
     // The longer the commit has taken, the longer its gateway may pause.
     const pauseMicros = Math.min(knobs.abortPrepareAfterMicros, (this.host.now() - sinceMicros) / 4)
     if (this.#isGone(gateway) || !this.host.liveness.hears(gateway, Math.max(leaseMicros, pauseMicros))) return true
+    return await this.#hasEndedAt(gateway, transaction)
+  }
+
+  async #hasEndedAt(gateway: number, transaction: number): Promise<boolean> {
     return (await this.host.transport.request(gateway, serviceEnded, encode(i64, transaction), sweepMs * 4)).length > 0
   }
 

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { scaled } from '../../../../test/scale.ts'
 import { DbError } from '../../../base/index.ts'
 import { type SimCluster, simCluster } from '../../../testing/index.ts'
+import { chunkOperation, Routing } from '../routing.ts'
 
 const filler = 'x'.repeat(100)
 
@@ -73,6 +74,29 @@ test('a large change of a table that is cut in two is one transaction; small one
     const { rows } = await cluster.connect(node).query(sums)
     assert.deepEqual(rows, [{ sum: 15_999 * 7 + 47_995, n: 15_999 }])
   }
+})
+
+test('the chunks of a gateway that has restarted do not keep their partition from splitting', async (t) => {
+  await using cluster = await prepared(3)
+  const leader = await cluster.leaderOf('item')
+  const gateway = cluster.nodes.find((n) => n !== leader)!
+  const { ask } = Routing.prototype
+  const staged = Promise.withResolvers<void>()
+  const { mock } = t.mock.method(Routing.prototype, 'ask', function (this: Routing, ...args: Parameters<typeof ask>) {
+    if (args[0] !== chunkOperation) return ask.apply(this, args)
+    void ask.apply(this, args).then(() => staged.resolve(), staged.resolve)
+    return new Promise(() => {})
+  })
+  const copied = assert.rejects(cluster.connect(gateway).copyIn('copy item from stdin', lines(1000, 15_000)), lost)
+  await Promise.all([staged.promise, cluster.advance('20s')])
+  mock.restore()
+  await cluster.crash(gateway)
+  await cluster.restart(gateway)
+  await copied
+  const began = cluster.now
+  await cluster.splitAt('item', 8000)
+  assert.ok(cluster.now - began < 3000, `${cluster.now - began} ms`)
+  assert.equal((await counts(cluster, leader)).n, 0)
 })
 
 /** SEED=17 SEEDS=1 runs one. In odd ones another node than the leader commits; in every third that node goes. */

@@ -50,5 +50,7 @@ function explains(
       startMicros < error.invokedMicros + announcedMicros &&
       Math.min(endMicros + gossipMicros, error.failedMicros) > error.invokedMicros + retentionMicros
     )
+  // A silent node's sessions lose their advisory locks. No fault explains another 57P01.
+  if (error.sqlstate === '57P01') return overlaps && error.description.includes('advisory locks was lost')
   return overlaps && [...outageStates, ...(statesByFault[fault] ?? [])].includes(error.sqlstate)
 }

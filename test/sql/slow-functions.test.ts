@@ -82,13 +82,14 @@ test("users' functions that do not end by themselves time out, and the session g
 })
 
 test('checks of foreign keys time out, at the end of a statement and at its commit', async () => {
-  // Without an index each parent costs a scan of the children: a billion rows in all.
+  // SERIALIZABLE has no batches, so without an index each parent costs a scan of the children: a billion rows in all.
+  const serializable = 'set transaction isolation level serializable'
   await busy.query(`create table parent (id int primary key); insert into parent select * from generate_series(0, 10000);
     create table child (parent int); insert into child select 0 from generate_series(1, 100000);
     alter table child add foreign key (parent) references parent deferrable not valid`)
   const deleting = 'delete from parent where id > 0'
-  await assert.rejects(busy.query(`set local statement_timeout = 500; ${deleting}`), { code: '57014' })
-  await busy.query(`begin; set constraints all deferred; ${deleting}`)
+  await assert.rejects(busy.query(`${serializable}; set local statement_timeout = 500; ${deleting}`), { code: '57014' })
+  await busy.query(`begin; ${serializable}; set constraints all deferred; ${deleting}`)
   await assert.rejects(busy.query('set local statement_timeout = 30; commit'), { code: '57014' })
 })
 

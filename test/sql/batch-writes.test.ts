@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { END, knobs, setKnobs, WAIT } from '../../src/base/index.ts'
+import { Execution } from '../../src/sql/execute/execution.ts'
 import { EntryWriter } from '../../src/sql/execute/modify/index-writer.ts'
 import { RowWriter } from '../../src/sql/execute/modify/row-writer.ts'
 import { RowDecoder } from '../../src/sql/execute/scan/decoder.ts'
@@ -147,7 +148,7 @@ const columns = 'k, u, m, p, f, r, b, o, big, at, d, j, a, e, c, v, body'
 
 for (const [name, pace] of Object.entries({
   'long batches': {},
-  'batches of two': { firstRowsPerClockCheck: 2, contendedSliceMicros: 0, minWriteBatchRows: 2 },
+  'batches of two': { firstRowsPerClockCheck: 2, rowsPerClockCheck: 2, contendedSliceMicros: 50, minWriteBatchRows: 2 },
 }))
   test(`inserts, updates, upserts and merges leave the bytes and errors of the row writer, in ${name}`, async () => {
     await using s = await server({ ...small, ...pace })
@@ -371,8 +372,14 @@ test('copies and updates pass unread text on without decoding it', async (t) => 
   )
 })
 
-test('batches stay long where the writer checks the clock after each row', async () => {
-  await using s = await server({ contendedSliceMicros: 0 })
+test('batches stay long where the writer checks the clock after each row', async (t) => {
+  await using s = await server()
+  const spent = Object.getOwnPropertyDescriptor(Execution.prototype, 'spent')!.get!
+  t.mock.getter(Execution.prototype, 'spent', function (this: Execution) {
+    const [pace, isSpent] = [this.pace, spent.call(this)]
+    this.pace = Math.max(1, pace >> 1)
+    return isSpent
+  })
   await s.admin.query(`create table t (id int primary key, n int, tags int[]); create index on t using gin (tags);
     insert into t select g, 0, array[g] from generate_series(1, 5000) g; analyze t`)
   for (const sql of [

@@ -4,7 +4,10 @@ import { fastPath, threshold } from './knob.ts'
 export const resourceKnobs = {
   /** The time slice of a short statement. */
   shortSliceMicros: threshold(1_000, 50),
-  /** The slice that all long work shares in one turn while there is short work. */
+  /**
+   * The slice that all long work shares in one turn while there is short work. Operators check the clock before they work,
+   * so a slice must last longer than the descent through a plan.
+   */
   contendedSliceMicros: threshold(250, 50),
   /** The same on an otherwise idle thread. */
   idleSliceMicros: threshold(2_000, 50, 500),

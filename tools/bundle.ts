@@ -123,8 +123,15 @@ function locations(folder: '' | 'cjs', vendored: Set<string>): Plugin {
   }
 }
 
-/** V8 scans a quarter less. Top-level names stay, for stack traces. */
-const minify = { compress: false, mangle: { toplevel: false, keepNames: { class: true, function: false } } }
+/**
+ * V8 scans a quarter less. Top-level names stay, for stack traces. V8 keeps each file's text, and one character beyond Latin-1
+ * doubles its size.
+ */
+const minify = {
+  compress: false,
+  mangle: { toplevel: false, keepNames: { class: true, function: false } },
+  codegen: { removeWhitespace: true, asciiOnly: true },
+}
 
 /** Puts each top-level statement of minified code on a line, because Node prints the line of an uncaught error. */
 const lineBreaks: Plugin = {

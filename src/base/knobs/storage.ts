@@ -90,8 +90,10 @@ export const storageKnobs = {
   maxSequentialSkips: threshold(8, 2),
   /** Time for which an unused memtable arena is kept: about the life of an idle worker. */
   idleArenaMs: threshold(30_000, 100),
-  /** A full block cache admits one in this many reads of long scans. */
-  scanReadsPerAdmission: threshold(16, 1, 2),
+  /** A full block cache admits one in this many reads of long scans, and of single blocks from the page cache. */
+  readsPerAdmission: threshold(16, 1, 2),
+  /** The other single blocks stay for this many further reads. */
+  probationBlocks: threshold(8, 1),
   /** A scan is long once it reads this many blocks ahead. */
   longScanBlocks: threshold(4, 2),
   /** Blocks that a scan reads ahead. */
@@ -170,6 +172,7 @@ export const storageProbes = [
   'columnConversion',
   'excisedRewrite',
   'scanBypassedCache',
+  'blockOnProbation',
   'rowCacheHits',
   'rowCacheEvictions',
   'learnedIndex',

@@ -35,6 +35,25 @@ test('the cache stays within its budget, keeps what is used, and forgets dropped
   assert.equal(others.filter((block) => block !== undefined).length, 10)
 })
 
+test('a full cache replaces few blocks for those that are read once, and keeps one that is read again', () => {
+  const size = blockOf(50).bytes.buffer.byteLength + 4 * 50 + 600
+  const cache = new BlockCache(size * 200)
+  const slots: (Run | undefined)[] = new Array(600).fill(undefined)
+  const held = (from: number, to: number) => slots.slice(from, to).filter(Boolean).length
+  for (let i = 0; i < 600; i++) {
+    cache.offer(blockOf(50), slots, i)
+    if (i === 303) slots[300]!.used = slots[301]!.used = true
+    assert.ok(slots[i] !== undefined && cache.bytes <= size * 200)
+  }
+  assert.equal(held(300, 302), 2)
+  assert.ok(held(0, 200) > 150, `${held(0, 200)} of the first blocks stayed`)
+  assert.ok(held(200, 590) > 15, 'a new working set still enters')
+  assert.equal(cache.bytes, size * held(0, 600))
+  cache.drop(slots)
+  for (let i = 0; i < 600; i++) cache.offer(blockOf(50), slots, i)
+  assert.equal(cache.bytes, size * held(0, 600))
+})
+
 test('blocks of dropped tables are let go by a cache that never reaches its budget', () => {
   const cache = new BlockCache(1 << 30)
   cache.add(blockOf(50), [undefined], 0)

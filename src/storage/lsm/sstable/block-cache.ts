@@ -5,7 +5,8 @@
  *
  *   ring  [ b ][ b ][ b ][ b ] …        run.used set by readers, cleared by the hand
  *
- * A block earns its second chance by being read again, not by having been loaded.
+ * A block earns its second chance by being read again, not by having been loaded. A full cache keeps most single blocks only in a
+ * short probationary queue, as S3-FIFO does. They die young, whereas a block that leaves the ring needs a full garbage collection.
  *
  * Not here: reading blocks (table-file.ts).
  */
@@ -27,6 +28,8 @@ interface CachedBlock {
 
 /** Objects and typed arrays around a block's bytes. */
 const overheadBytes = 600
+/** Below 1, so that the varying size of the probationary queue does not make room for new blocks. */
+const fullShare = 15 / 16
 const maintenanceMs = 250
 
 /** The row cache takes up to an eighth of the total. */
@@ -49,7 +52,9 @@ export class BlockCache {
   /** Bytes of dropped blocks that the ring may still hold on to. */
   #dropped = 0
   #hand = 0
-  #scanReads = 0
+  /** Oldest first. They count in `bytes`. */
+  readonly #probation: CachedBlock[] = []
+  #reads = 0
 
   constructor(budgetBytes: number) {
     this.#totalBytes = budgetBytes
@@ -66,9 +71,13 @@ export class BlockCache {
    * follows a new working set, but a scan that consists of many cursors cannot flush it.
    */
   admitsScan(bytes: number): boolean {
-    if (this.bytes + bytes <= this.budgetBytes || ++this.#scanReads % knobs.scanReadsPerAdmission === 0) return true
+    if (this.bytes + bytes <= this.budgetBytes || this.#isSampled()) return true
     probe('scanBypassedCache')
     return false
+  }
+
+  #isSampled(): boolean {
+    return ++this.#reads % knobs.readsPerAdmission === 0
   }
 
   stats(): Pick<EngineStats, 'blockCacheBytes' | 'indexBytes' | 'blockCacheHits' | 'blockCacheMisses'> {
@@ -119,6 +128,30 @@ export class BlockCache {
     this.bytes += sizeOf(run)
     this.#ring.push({ run, slots, slot, memory })
     while (this.bytes > this.budgetBytes && this.#ring.length > 1) this.#evict(run)
+  }
+
+  /** Adds an unshared block that is cheap to read again. It may stay only if it is used again soon. */
+  offer(run: Run, slots: (Run | undefined)[], slot: number): void {
+    if (this.bytes < fullShare * this.budgetBytes || this.#isSampled()) {
+      this.add(run, slots, slot)
+      return
+    }
+    probe('blockOnProbation')
+    slots[slot] = run
+    this.bytes += sizeOf(run)
+    this.#probation.push({ run, slots, slot, memory: undefined })
+    while (this.#probation.length > knobs.probationBlocks) this.#endProbation(this.#probation.shift()!)
+    while (this.bytes > this.budgetBytes && this.#ring.length > 1) this.#evict(undefined)
+  }
+
+  #endProbation(block: CachedBlock): void {
+    const { run, slots, slot } = block
+    if (slots[slot] !== run) return
+    if (run.used) this.#ring.push(block)
+    else {
+      slots[slot] = undefined
+      this.bytes -= sizeOf(run)
+    }
   }
 
   /** Forgets all blocks of a table that is gone. */

@@ -275,7 +275,7 @@ export class TableFile {
     if (length > stored && !file.readNow(scratch.subarray(blocks.heapsAt), length - stored, blocks.heapOffsets![0]))
       return undefined
     const raw = this.#tryDecode(blocks, index, index)
-    return raw && this.#open(index, raw)
+    return raw && this.#open(index, raw, true)
   }
 
   /** Counts a reader's use of a block. Its first reader is charged for reading it, also if it was read ahead. */
@@ -444,7 +444,7 @@ export class TableFile {
     return this.#open(wanted, this.#decode(blocks, first, wanted))
   }
 
-  #open(index: number, raw: DecodedBlock): Run {
+  #open(index: number, raw: DecodedBlock, isCheap = false): Run {
     const { bytes, keyStart, count } = this.index
     // A chunk is read once. The last one's block is also where searches for absent rows end.
     const next = index + 1
@@ -455,7 +455,7 @@ export class TableFile {
     )
       return openDecoded(raw)
     const { shared } = this.#cache
-    if (shared === undefined) return this.#keep(index, openDecoded(raw))
+    if (shared === undefined) return this.#keep(index, openDecoded(raw), isCheap)
     const known = shared.get(this.number, index)
     if (known !== undefined) return this.#keep(index, openExpanded(known))
     const expanded = expandBlock(raw)
@@ -463,8 +463,10 @@ export class TableFile {
   }
 
   /** A block that is not shared has memory of its own, so that blocks can leave one by one. */
-  #keep(index: number, run: Run): Run {
-    if (this.slots[index] === undefined) this.#cache.add(run, this.slots, index, this.#cache.shared && run.bytes.buffer)
+  #keep(index: number, run: Run, isCheap = false): Run {
+    if (this.slots[index] !== undefined) return run
+    if (isCheap) this.#cache.offer(run, this.slots, index)
+    else this.#cache.add(run, this.slots, index, this.#cache.shared && run.bytes.buffer)
     return run
   }
 }

@@ -172,7 +172,6 @@ export const storageProbes = [
   'columnConversion',
   'excisedRewrite',
   'scanBypassedCache',
-  'blockOnProbation',
   'rowCacheHits',
   'rowCacheEvictions',
   'learnedIndex',

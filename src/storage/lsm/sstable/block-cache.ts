@@ -136,7 +136,6 @@ export class BlockCache {
       this.add(run, slots, slot)
       return
     }
-    probe('blockOnProbation')
     slots[slot] = run
     this.bytes += sizeOf(run)
     this.#probation.push({ run, slots, slot, memory: undefined })
@@ -182,9 +181,9 @@ export class BlockCache {
         this.#hand++
         continue
       }
-      // The last one takes the place: order does not matter to a clock.
+      // The newest block takes the place, and the hand returns to it last.
       const last = ring.pop()!
-      if (last !== block) ring[this.#hand] = last
+      if (last !== block) ring[this.#hand++] = last
       if (gone) continue
       slots[slot] = undefined
       this.bytes -= sizeOf(run)

@@ -24,7 +24,6 @@ import { clusterStatus, conditionOf, unreadyReason } from './cluster/cluster-sta
 import { Decommissioning } from './cluster/decommission.ts'
 import { drain } from './cluster/drain.ts'
 import { clusterOptions, isMember } from './cluster/membership-mode.ts'
-import { warmUp } from './cluster/warm-up.ts'
 import { explainTakenPort } from './config/address.ts'
 import { startArchive } from './config/archive.ts'
 import { atRestOptions } from './config/at-rest.ts'
@@ -56,6 +55,7 @@ import { registerStreamMetrics } from './metrics/stream-metrics.ts'
 import { newOperatorPassword, operatorCredential, writeOperatorFile } from './operator-file.ts'
 import type { StoreOptions } from './store/store.ts'
 import { ElasticThreads } from './threads/elastic-threads.ts'
+import { WarmUp } from './warm-up.ts'
 
 /** Estimate: the time in which requests recover from the lease transfers, and clients notice that the node drains. */
 const settleMs = 400
@@ -74,6 +74,8 @@ export interface NodeOptions {
   readonly io: Io
   readonly supervision?: Supervision
   readonly failpoints?: Failpoints
+  /** For a server's own process, which will probably get clients. */
+  readonly warmsUpWhenIdle?: boolean
   /** Lets the web console stop and start nodes. */
   readonly demo?: DemoControl
   /** How the database is opened; tests put their own below the doors. */
@@ -119,6 +121,7 @@ class StartingNode {
   #opened: OpenedDatabase | undefined
   #threads: ElasticThreads | undefined
   #unwatchStalls: (() => void) | undefined
+  #warmUp: WarmUp | undefined
   #closeLog: (() => void) | undefined
   /** The same, on a node of a cluster. */
   #member: OpenedClusterDatabase | undefined
@@ -191,7 +194,7 @@ class StartingNode {
     if (opened.standby !== undefined) registerStandbyMetrics(metrics, opened.standby, io.problems)
     else if (isFounder && !opened.database.startedFromCopy) await this.#options.prepare?.(opened, config.data)
     await startArchive(io, config, opened.database, opened.standby?.promoted)
-    await this.#warmUp()
+    await this.#startWarmUp(opened)
     this.#pg.serve(opened.database)
     if (config.data !== undefined) io.disk.acceptAtLock?.(config.data, this.#pg.acceptOwner)
     this.#unready = undefined
@@ -244,13 +247,14 @@ class StartingNode {
     })
   }
 
-  /** Only while other nodes serve the clients. */
-  async #warmUp(): Promise<void> {
-    if (this.#member === undefined || this.#options.io.machine === undefined) return
-    const { opened, database, standby } = this.#member
-    const others = opened.membership.members.filter(({ nodeId }) => nodeId !== opened.host.nodeId)
-    if (database.startedFromCopy || standby !== undefined || others.length < 2) return
-    if (database instanceof Database) await warmUp(database)
+  /** The warm-up delays readiness only while other nodes serve the clients. */
+  async #startWarmUp(opened: OpenedDatabase): Promise<void> {
+    if (this.#options.io.machine === undefined) return
+    this.#warmUp = new WarmUp(opened)
+    const cluster = this.#member?.opened
+    const others = cluster?.membership.members.filter(({ nodeId }) => nodeId !== cluster.host.nodeId) ?? []
+    if (others.length >= 2) await this.#warmUp.run()
+    if (this.#options.warmsUpWhenIdle) this.#warmUp.runWhenIdle()
   }
 
   #manageResources({ database, opened }: OpenedDatabase): void {
@@ -366,6 +370,7 @@ class StartingNode {
     const { io } = this.#options
     const wasReady = this.#unready === undefined
     this.#unready = 'stopping'
+    await this.#warmUp?.stop()
     for (const port of this.#certificates) port.stop()
     if (this.#opened !== undefined) io.log.info('stopping', { clients: this.#pg?.stats().connections })
     this.#decommissioning?.stop()

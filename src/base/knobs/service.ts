@@ -119,6 +119,8 @@ export const serviceKnobs = {
   liveNoticesPerBatch: threshold(40, 2),
   /** The longest that a starting node spends on its warm-up. */
   warmUpMs: threshold(4_000, 1),
+  /** A server checks this often whether it has no client, and can warm up. */
+  warmUpDelayMs: threshold(1_000, 10),
   /** The longest pause between two rounds of routing changes. */
   maxLiveRoutingPauseMs: threshold(750, 10),
   /** Duration of a walsender's long poll of the change feed. */

@@ -34,7 +34,13 @@ export async function serveNode(config: NodeConfig, { io, stop, onReady, ...opti
   let node: RunningNode | undefined
   void stop.then(() => node ?? process.exit(0))
   process.on('SIGHUP', () => void node?.reloadCertificates())
-  node = await startNode(config, { ...options, io, failpoints, prepare: initialization(io, config.init) })
+  node = await startNode(config, {
+    ...options,
+    io,
+    failpoints,
+    warmsUpWhenIdle: true,
+    prepare: initialization(io, config.init),
+  })
   onReady?.(node)
   // Node would keep a copy of each module's compiled code until it exits.
   flushCompileCache()

@@ -52,6 +52,8 @@ export abstract class StoreState {
     this.budget = budget
     if (budget !== undefined) this.memory.limit = budget.transactions
     this.pageMemory.limit = this.memory.limit / 2
+    // The limit can shrink to a quarter, and values that have not spilled at once stay until their transaction ends.
+    if (budget?.isExplicit) this.spillBytes = Math.min(this.spillBytes, budget.transactions / 4)
   }
 
   abstract begin(owner: LockOwner, isolation: Isolation, readOnly?: boolean): StoreTransaction

@@ -128,7 +128,9 @@ export class Pager {
   #evict(): boolean {
     const { frames, freeFrames, freeSlots } = this.#pool!
     const limit = Math.min(knobs.maxResidentPageBytes, this.#ceiling?.spillBytes ?? Number.POSITIVE_INFINITY)
-    const isFull = this.bytes > limit || (this.#space.pageMemory.isExhausted && this.bytes > knobs.minResidentPageBytes)
+    const { pageMemory } = this.#space
+    const least = Math.min(knobs.minResidentPageBytes, pageMemory.limit / 2)
+    const isFull = this.bytes > limit || (pageMemory.isExhausted && this.bytes > least)
     if (!isFull || this.#failure !== undefined) return false
     if (this.#file === undefined) {
       this.#open()

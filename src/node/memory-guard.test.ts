@@ -95,6 +95,14 @@ test('a process that grows near its budget is watched without turns of the sched
   assert.deepEqual([tick(0), tick(0), tick(0), tick(0)], [true, true, true, false])
 })
 
+test('a process that stays close to its budget collects after less growth', () => {
+  const { guard, events, tick } = guarded({ other: 1160, running: 1 })
+  guard.check()
+  events.length = 0
+  assert.deepEqual([tick(8), events], [true, []])
+  assert.deepEqual([tick(8), events[0]], [true, 'collected'])
+})
+
 test('the largest of several statements fails if nothing else brings the process below its high mark', () => {
   assert.match(check({ other: 1110 }), /large failed$/)
   assert.doesNotMatch(check({ other: 1110, running: 1 }), /failed/)

@@ -60,7 +60,8 @@ export class MemoryGuard implements ResidentGuard {
     this.#readAt = now
     this.#watch(resident, now)
     this.#leastResident = Math.min(this.#leastResident, resident)
-    const isDue = resident - this.#leastResident > this.#headroom / 4 || now - this.#collectedAt > retryMicros
+    const allowedGrowth = Math.max(this.#headroom / 4, Math.min(this.#headroom, this.#total - this.#leastResident)) / 4
+    const isDue = resident - this.#leastResident > allowedGrowth || now - this.#collectedAt > retryMicros
     if (resident <= this.#total - this.#headroom) this.#relax(resident)
     else if (isDue) this.#shrink()
   }

@@ -98,6 +98,8 @@ export const storageKnobs = {
   longScanBlocks: threshold(4, 2),
   /** Blocks that a scan reads ahead. */
   maxReadaheadBlocks: threshold(32, 2),
+  /** The same in bytes, stored and decoded, because a block with a large value can have any size. */
+  maxReadaheadBytes: threshold(2 << 20, 600),
   /** Arrays of one repeated timestamp that column blocks share. */
   maxSharedTimestamps: threshold(64, 1),
   /** Generated routines that rebuild tuples, one for each list of column kinds. */

@@ -139,7 +139,9 @@ export class BlockCache {
     slots[slot] = run
     this.bytes += sizeOf(run)
     this.#probation.push({ run, slots, slot, memory: undefined })
-    while (this.#probation.length > knobs.probationBlocks) this.#endProbation(this.#probation.shift()!)
+    // A large block leaves with the next one.
+    const most = this.#probation.some(({ run }) => sizeOf(run) > this.budgetBytes / 16) ? 1 : knobs.probationBlocks
+    while (this.#probation.length > most) this.#endProbation(this.#probation.shift()!)
     while (this.bytes > this.budgetBytes && this.#ring.length > 1) this.#evict(undefined)
   }
 

@@ -181,18 +181,19 @@ export class TableFeed implements Feed {
   async ready(columns?: ColumnsRead): Promise<void> {
     const table = this.#tables[this.#table]
     const block = this.#block
-    const first = this.#backwards ? Math.max(0, block - this.#readahead + 1) : block
-    const count = this.#backwards ? block - first + 1 : this.#readahead
+    const readahead = this.#backwards ? Math.min(this.#readahead, block + 1) : this.#readahead
+    const count = table.file.readCount(block, readahead, this.#backwards)
+    const first = this.#backwards ? block - count + 1 : block
     if (this.#readahead < knobs.maxReadaheadBlocks) this.#readahead *= 2
     // Kept until it is taken, however small the cache.
-    if (this.#fillCache && table.file.admitsScan(count)) {
+    if (this.#fillCache && table.file.admitsScan(readahead)) {
       this.#loaded = await table.file.load(first, count, block)
       this.#cachedBytes += count * this.#loaded.size
       this.#fillCache = this.#cachedBytes < table.file.maxScanBytes
       return
     }
     // A reverse scan may hold a version of any earlier block, whose memory must then stay as it is.
-    const readsAhead = !this.#backwards && count >= knobs.maxReadaheadBlocks && table.file.coldObject === undefined
+    const readsAhead = !this.#backwards && readahead >= knobs.maxReadaheadBlocks && table.file.coldObject === undefined
     const isBefore = (next: number, key: BoundView | undefined): boolean =>
       key === undefined || table.file.compareFirst(next, key.view, 0, key.length) < 0
     this.#uncached ??= new UncachedReader()

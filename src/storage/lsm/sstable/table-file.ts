@@ -320,11 +320,36 @@ export class TableFile {
    */
   openUncached(blocks: StoredBlocks, first: number, wanted: number): Run[] {
     const runs: Run[] = []
-    for (let i = first; i < first + blocks.offsets.length; i++) {
-      const raw = i === wanted ? this.#decode(blocks, first, i) : this.#tryDecode(blocks, first, i)
-      if (raw !== undefined) runs[i - first] = openForScan(raw)
-    }
+    for (const [i, raw] of this.#decodeAround(blocks, first, wanted)) runs[i - first] = openForScan(raw)
     return runs
+  }
+
+  /** Returns the wanted block and those after or else before it, within the limit of read-ahead. Throws data_corrupted for `wanted`. */
+  #decodeAround(
+    blocks: StoredBlocks,
+    first: number,
+    wanted: number,
+    cached: readonly unknown[] = [],
+  ): [block: number, DecodedBlock][] {
+    const end = first + blocks.offsets.length
+    const step = wanted === end - 1 ? -1 : 1
+    const decoded: [number, DecodedBlock][] = [[wanted, this.#decode(blocks, first, wanted)]]
+    let bytes = decoded[0][1].bytes.length
+    for (let i = wanted + step; first <= i && i < end && bytes < knobs.maxReadaheadBytes; i += step) {
+      const raw = cached[i] === undefined ? this.#tryDecode(blocks, first, i) : undefined
+      if (raw !== undefined) decoded.push([i, raw])
+      bytes += raw?.bytes.length ?? 0
+    }
+    return decoded
+  }
+
+  /** Returns how many of `count` blocks from or up to a block may be read at once. At least one. */
+  readCount(block: number, count: number, backwards: boolean): number {
+    let most = Math.min(count, backwards ? block + 1 : this.index.count - block)
+    const bytes = (): number =>
+      backwards ? this.bytesOfBlocks(block - most + 1, block) : this.bytesOfBlocks(block, block + most - 1)
+    while (most > 1 && bytes() > knobs.maxReadaheadBytes) most >>= 1
+    return most
   }
 
   /** Checks up to `count` blocks on the disk, and updates `damagedBlocks`. Returns the bytes that it read. */
@@ -436,12 +461,9 @@ export class TableFile {
       if (isCorruption(error) && this.coldObject === undefined) await this.verify(first, end - first)
       throw error
     })
-    for (let i = first; i < end; i++) {
-      if (this.slots[i] !== undefined || i === wanted) continue
-      const raw = this.#tryDecode(blocks, first, i)
-      if (raw !== undefined) this.#open(i, raw)
-    }
-    return this.#open(wanted, this.#decode(blocks, first, wanted))
+    const [[, raw], ...others] = this.#decodeAround(blocks, first, wanted, this.slots)
+    for (const [i, other] of others) this.#open(i, other)
+    return this.#open(wanted, raw)
   }
 
   #open(index: number, raw: DecodedBlock, isCheap = false): Run {

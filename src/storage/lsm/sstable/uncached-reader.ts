@@ -54,6 +54,8 @@ export class UncachedReader {
     // Another load may have ended meanwhile, and the scan gone on.
     const free = this.#current === before ? before?.bytes.buffer : undefined
     this.#current = { read, bytes: blocks.bytes, runs }
+    // If blocks were left undecoded, the next load starts with them.
+    if (runs.length < read.end - read.first) return
     if (read.end === file.index.count || file.references === 0 || !continuesAt(read.end)) return
     this.#ahead = startRead(file, read.end, count, this.#needsHeaps || columns === undefined, free)
     // The scan may close first. Otherwise it gets the error when it needs the blocks.
@@ -63,7 +65,7 @@ export class UncachedReader {
 }
 
 function startRead(file: TableFile, first: number, count: number, withHeaps: boolean, free?: ArrayBufferLike): Read {
-  const end = Math.min(first + count, file.index.count)
+  const end = first + file.readCount(first, count, false)
   const room = (length: number): Buffer => {
     const fits = free !== undefined && free.byteLength >= length
     return Buffer.from(fits ? free : Buffer.allocUnsafeSlow(length + (length >> 3)).buffer, 0, length)

@@ -48,6 +48,8 @@ export interface Machine {
   isCrowded(): boolean
   /** Reports this thread's garbage collections and late timers to the scheduler's `stalls`. Returns a function that stops it. */
   watchStalls(io: Io): () => void
+  /** Calls back before each chunk that this thread's sockets receive. Returns a function that stops it, once. */
+  watchInput(callback: () => void): () => void
   /** Also keeps the log in files of a locked data directory. Returns a function that closes them. */
   storeLog(directory: string, seal: LineSeal | undefined): () => void
   /** The kept lines of the log from a time on, oldest first. It awaits `pace` between its steps. */

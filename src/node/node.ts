@@ -121,6 +121,7 @@ class StartingNode {
   #opened: OpenedDatabase | undefined
   #threads: ElasticThreads | undefined
   #unwatchStalls: (() => void) | undefined
+  #unwatchInput: (() => void) | undefined
   #warmUp: WarmUp | undefined
   #closeLog: (() => void) | undefined
   /** The same, on a node of a cluster. */
@@ -261,7 +262,10 @@ class StartingNode {
     const { io, supervision } = this.#options
     if (!(database instanceof Database) || io.machine === undefined || io.threads === undefined) return
     this.#unwatchStalls = io.machine.watchStalls(io)
-    io.scheduler.onTurn = new MemoryGuard(database).check
+    const { check } = new MemoryGuard(database)
+    io.scheduler.onTurn = check
+    // Replication allocates without a turn of the scheduler.
+    if (database.memory.guard !== undefined) this.#unwatchInput = io.machine.watchInput(check)
     if (this.#config.threads !== undefined || supervision !== undefined) return
     this.#pg!.spreader = this.#threads = ElasticThreads.start(database, opened.store as TransactionStore & StoreState)
   }
@@ -385,6 +389,7 @@ class StartingNode {
     await this.#http?.endConsoleSessions()
     await this.#options.supervision?.drained()
     this.#unwatchStalls?.()
+    this.#unwatchInput?.()
     await this.#threads?.stop()
     await retired
     await this.#opened?.close()

@@ -11,8 +11,20 @@ const onLinux = { skip: process.platform !== 'linux' && 'reads /proc' }
 const list = (count: number, item: (i: number) => string): string =>
   Array.from({ length: count }, (_, i) => item(i)).join(',')
 
-async function serve(t: TestContext, budgetMiB: number): Promise<{ db: pg.Client; peakMiB(): number }> {
+async function serve(
+  t: TestContext,
+  budgetMiB: number,
+  prepare?: string,
+): Promise<{ db: pg.Client; peakMiB(): number }> {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-budget-'))
+  if (prepare !== undefined) {
+    const large = await startNode(directory)
+    const client = new pg.Client(large.url)
+    await client.connect()
+    await client.query(prepare)
+    await client.end()
+    await large.end()
+  }
   const node = await startNode(directory, { args: ['--memory', `${budgetMiB}MiB`] })
   const db = new pg.Client(node.url)
   t.after(async () => {
@@ -42,7 +54,7 @@ test('a statement that cannot fit fails before it allocates, and its session goe
 })
 
 test('the smallest node writes, analyzes and aggregates more than it can hold', onLinux, async (t) => {
-  const { db } = await serve(t, 256)
+  const { db, peakMiB } = await serve(t, 256)
   await db.query(`create table event as select n, n % 50 as tenant from generate_series(1, 1000000) n;
     create table page as select n, repeat(md5(n::text), 30) as body from generate_series(1, 30000) n; analyze`)
   const { rows } = await db.query(
@@ -54,4 +66,20 @@ test('the smallest node writes, analyzes and aggregates more than it can hold', 
   ])
   const statistics = await db.query("select n_distinct from pg_stats where tablename = 'page' and attname = 'body'")
   assert.deepEqual(statistics.rows, [{ n_distinct: -1 }])
+  assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
 })
+
+test(
+  'a stored row that the budget cannot hold fails its reader, who can still read the other columns',
+  onLinux,
+  async (t) => {
+    const { db, peakMiB } = await serve(
+      t,
+      256,
+      `create table t as select 1 id, ${list(4, (i) => `s c${i}`)} from repeat(md5('a'), 300000) s; checkpoint`,
+    )
+    await assert.rejects(db.query('select md5(c0), md5(c1), md5(c2), md5(c3) from t'), { code: '53200' })
+    assert.deepEqual((await db.query('select id from t')).rows, [{ id: 1 }])
+    assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
+  },
+)

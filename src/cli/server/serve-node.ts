@@ -13,6 +13,7 @@ import {
 import { tuneCollector } from './collector-flags.ts'
 import { collectWhenIdle } from './idle-collection.ts'
 import { initialization } from './initialization.ts'
+import { smallBuffers } from './small-budget.ts'
 
 export interface ServeOptions extends Pick<NodeOptions, 'supervision' | 'demo'> {
   readonly io: NodeIo
@@ -22,14 +23,13 @@ export interface ServeOptions extends Pick<NodeOptions, 'supervision' | 'demo'> 
 
 /** Resolves when the node has stopped. Throws if it cannot start. */
 export async function serveNode(config: NodeConfig, { io, stop, onReady, ...options }: ServeOptions): Promise<void> {
-  tuneCollector(config.limits.connections, serverBudget(io, config.memory, options.supervision?.stores))
+  const budget = serverBudget(io, config.memory, options.supervision?.stores)
+  tuneCollector(config.limits.connections, budget)
   const failpoints = readFailpoints(process.env.LATTICE_FAILPOINTS)
   if (failpoints !== undefined) io.log.warn('failpoints', { ...failpoints })
-  if (process.env.LATTICE_KNOBS) {
-    const changed = parseKnobs(process.env.LATTICE_KNOBS)
-    setKnobs(changed)
-    io.log.warn('knobs', changed)
-  }
+  const changed = process.env.LATTICE_KNOBS ? parseKnobs(process.env.LATTICE_KNOBS) : undefined
+  setKnobs({ ...smallBuffers(budget), ...changed })
+  if (changed !== undefined) io.log.warn('knobs', changed)
   // A stop during startup does not wait: the next start resumes the work.
   let node: RunningNode | undefined
   void stop.then(() => node ?? process.exit(0))

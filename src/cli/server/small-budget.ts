@@ -1,5 +1,5 @@
-/** Restarts the process with settings that trade a little speed for memory. V8 and glibc read them only at its start. */
-import type { MemoryBudget } from '../../base/index.ts'
+/** Settings that trade a little speed for memory. V8 and glibc read theirs only at a start, so the process restarts. */
+import { type Knobs, knobs, type MemoryBudget } from '../../base/index.ts'
 
 /** Below this budget, the defaults' garbage and free lists take too large a part. */
 export const smallBudgetBytes = 2 * 1024 ** 3
@@ -11,6 +11,31 @@ export const isSmall = ({ isExplicit, total }: MemoryBudget): boolean => isExpli
 export function workerLimits(budget: MemoryBudget): { workers?: number; workerGarbageBytes?: number } {
   if (!isSmall(budget)) return {}
   return { workers: budget.total < tinyBudgetBytes ? 1 : 2, workerGarbageBytes: budget.total / 64 }
+}
+
+/** Sizes of buffers that no account sees. Each statement, connection or replica may have one. */
+const buffers = [
+  'copyPieceBytes',
+  'feedBatchBytes',
+  'fetchBytes',
+  'leaderlessSpillBytes',
+  'localPageBytes',
+  'maxAssembledBatchBytes',
+  'maxBatchValueBytes',
+  'maxPrefetchBytes',
+  'maxQueuedParentBytes',
+  'maxQuorumPrefetchBytes',
+  'maxUnreadFragmentBytes',
+  'prefetchWindowBytes',
+  'raftInflightBytes',
+  'raftMessageBytes',
+  'scanResponseBytes',
+] as const
+
+/** Returns the knobs that the smallest budgets lower. */
+export function smallBuffers({ isExplicit, total }: MemoryBudget): Partial<Knobs> {
+  if (!isExplicit || total >= tinyBudgetBytes) return {}
+  return Object.fromEntries(buffers.map((name) => [name, knobs[name] / 4]))
 }
 
 /**

@@ -18,12 +18,15 @@ import {
 import { type Found, type Slab, slabOf } from '../../storage/index.ts'
 import { abandoned, conflict, keyText, type Transaction } from '../../transaction/index.ts'
 import type { Value } from '../types/type.ts'
+import type { StatementMemory } from './session.ts'
 import { settled } from './settled.ts'
 import type { TableAccess } from './tables.ts'
 
 /** Gets the blocker of each WAIT. */
 export interface Waiter {
   blocker: { ready(): Promise<void> } | undefined
+  /** An execution has one. */
+  readonly session?: { readonly memory: StatementMemory }
 }
 
 /** How a row was read: at the transaction's snapshot, or in its newest version. */
@@ -91,7 +94,10 @@ export class LargeValueReader {
     // The local replicas of a row and of its values may be at different points.
     if (wanted.size > 0 && tx.run.mode === 'optimistic') throw abandoned
     const values = new Map<number, Uint8Array>()
+    let total = 0
     for (const [position, { slot, length }] of wanted) {
+      // The stored value, the tuple, and the decoded value.
+      this.#waiter.session?.memory.requireForRead(3 * (total += length))
       const step = yield* this.#read(key, valueKey(key, slot), timestamp)
       const { slab, valueStart, valueEnd } = tx.found
       if (step !== ROW || valueEnd - valueStart !== length) throw this.#missing()

@@ -61,6 +61,8 @@ export interface StatementMemory extends Reservations {
   readonly used: number
   /** Throws out_of_memory unless a built-in call may allocate so many bytes. */
   requireForCall(bytes: number): void
+  /** Under a limit on resident memory: makes space for a row's large values, or throws out_of_memory. */
+  requireForRead(bytes: number): void
   endTransaction(): void
 }
 

@@ -59,6 +59,10 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
     else this.#publishRole()
   }
 
+  requireForRead(bytes: number): void {
+    if (this.#node.guard !== undefined) this.#node.require(this, bytes)
+  }
+
   #require(bytes: number): void {
     this.#requireOfRole(bytes)
     this.#node.require(this, bytes)

@@ -259,12 +259,19 @@ test('a memory budget has a minimum, and bounds what a transaction keeps', async
   const { begin } = StandaloneStore.prototype
   t.mock.method(StandaloneStore.prototype, 'begin', function (this: any, ...args: Parameters<typeof begin>) {
     pages = this.pageMemory
-    pages.limit = 1 << 20
     return begin.apply(this, args)
   })
-  await using tx = await db.begin()
-  await tx.script('create table u (n int unique); insert into u select generate_series(1, 300000)')
-  assert.ok(pages.used > 8 << 20 && pages.used < 16 << 20, `${pages.used} bytes`)
-  await tx.commit()
-  assert.equal(pages.used, 0)
+  // Other transactions hold the whole pool. This one still gets 8 MiB, or half of a small pool.
+  for (const [limit, least] of [
+    [32 << 20, 8 << 20],
+    [4 << 20, 2 << 20],
+  ]) {
+    await using tx = await db.begin()
+    await tx.script(`create table u${limit} (n int unique)`)
+    pages.limit = pages.used = limit
+    await tx.script(`insert into u${limit} select generate_series(1, 300000)`)
+    assert.ok(pages.used - limit > least && pages.used - limit < 2 * least, `${pages.used - limit} bytes`)
+    await tx.commit()
+    assert.equal(pages.used, limit)
+  }
 })

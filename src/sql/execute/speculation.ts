@@ -57,6 +57,8 @@ export type Volatility = 'generator' | 'routine' | 'currval' | 'effect'
 /** @param drawable the call is made at most once per written row, and its arguments do not depend on the row */
 export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean): Eval {
   let draws = drawable && (kind === 'generator' || kind === 'routine')
+  // It outlasts a suspension, after which the call may end without another access.
+  let hasTouchedTables = false
   const counted: Eval = (x) => {
     x.volatileCalls++
     if (kind !== 'routine') return compute(x)
@@ -64,7 +66,10 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
     try {
       return compute(x)
     } finally {
-      if (x.tx.run.accesses !== accesses) x.tableCalls++
+      if (x.tx.run.accesses !== accesses) {
+        x.tableCalls++
+        hasTouchedTables = true
+      }
     }
   }
   const draw: Eval = (x) => {
@@ -74,7 +79,7 @@ export function guardVolatile(compute: Eval, kind: Volatility, drawable: boolean
     const { mark } = x.session.generated
     try {
       const value = counted(x)
-      if (x.tableCalls !== tableCalls) throw abandoned
+      if (hasTouchedTables || x.tableCalls !== tableCalls) throw abandoned
       ;(x.draws ??= new Map()).set(compute, { value, sequences })
       return value
     } catch (error) {

@@ -17,6 +17,8 @@ import {
   keyName,
   noBytes,
   noParts,
+  type Page,
+  type PageRequest,
   type Part,
   partitionKeyOf,
   replayed,
@@ -43,6 +45,24 @@ export interface RowSpan {
 export type Pages = AsyncGenerator<{ readonly rows: Row[]; readonly last: boolean }, undefined, void>
 
 type OwnWrites = ReadonlyMap<string, readonly QuorumWrite[]> | undefined
+
+interface Candidates {
+  readonly page: Page
+  readonly keys: ReadonlyMap<string, Uint8Array>
+  readonly early: Promise<Uint8Array[] | undefined> | undefined
+}
+
+/** Returns the keys of one request from `at` on, each partition's record before its rows. */
+function requestedKeys(keys: readonly Uint8Array[], at: number): Uint8Array[] {
+  const wanted: Uint8Array[] = []
+  let last: Uint8Array = noBytes
+  for (const key of keys.length === 1 ? keys : keys.slice(at, at + knobs.quorumKeysPerRequest)) {
+    const partition = partitionKeyOf(key)
+    if (partition !== undefined && !sameBytes(partition, last)) wanted.push((last = partition))
+    wanted.push(key)
+  }
+  return wanted
+}
 
 const keyOfName = (name: string): Uint8Array => new Uint8Array(Buffer.from(name, 'latin1'))
 
@@ -71,19 +91,16 @@ export class RowReader {
     this.#nowMicros = nowMicros
   }
 
-  /** Reads rows by key, in the given order. */
-  async *byKeys(keys: readonly Uint8Array[], final = true): Pages {
+  /**
+   * Reads rows by key, in the given order.
+   * @param early the response to the first request, if that has been sent
+   */
+  async *byKeys(keys: readonly Uint8Array[], final = true, early?: Promise<Uint8Array[] | undefined>): Pages {
     const { quorum, writes } = this.#session
     if (quorum.node.replica.ring(this.#table.replicas) === undefined) await quorum.loadRing(this.#table.replicas)
     for (let at = 0; at < keys.length;) {
-      const wanted: Uint8Array[] = []
-      let last: Uint8Array = noBytes
-      for (const key of keys.length === 1 ? keys : keys.slice(at, at + knobs.quorumKeysPerRequest)) {
-        const partition = partitionKeyOf(key)
-        if (partition !== undefined && !sameBytes(partition, last)) wanted.push((last = partition))
-        wanted.push(key)
-      }
-      const records = await quorum.node.reads.get(wanted, this.#level)
+      const wanted = requestedKeys(keys, at)
+      const records = (at === 0 && early && (await early)) || (await quorum.node.reads.get(wanted, this.#level))
       const own = writes.length === 0 ? undefined : await this.#ownWrites(wanted)
       const rows: Row[] = []
       for (let i = 0; i < records.length; i++) {
@@ -138,7 +155,6 @@ export class RowReader {
     const { replicas, descriptor } = this.#table
     const table = tableSpan(rowSpace, replicas, descriptor.storage)
     const seen = new Set<string>()
-    const isNew = (key: Uint8Array): boolean => seen.size < seen.add(keyName(key)).size
     await quorum.loadRing(replicas)
     let limit = Math.min(knobs.maxQuorumPageRows, wanted)
     try {
@@ -148,11 +164,10 @@ export class RowReader {
           rest !== undefined;
           limit = Math.min(knobs.maxQuorumPageRows, 4 * limit)
         ) {
-          const page = await quorum.node.reads.scan(
-            { ...rest, table: descriptor.storage, partition: undefined, reverse: false, limit },
-            this.#level,
-          )
-          yield* this.byKeys(page.entries.map((entry) => indexedRowKey(entry, descriptor.storage)).filter(isNew), false)
+          const request = { ...rest, table: descriptor.storage, partition: undefined, reverse: false, limit }
+          const { page, keys, early } = await this.#candidates(request, seen)
+          for (const name of keys.keys()) seen.add(name)
+          yield* this.byKeys([...keys.values()], false, early)
           rest = page.rest
         }
       }
@@ -172,6 +187,32 @@ export class RowReader {
         false,
       )
     }
+  }
+
+  /**
+   * Reads a page of an index, and returns the row keys that are not `seen`, by name. The replicas usually agree, so the rows of this
+   * node's own page are requested in the same round trip. `early` resolves to their records, or to undefined after a failure.
+   */
+  async #candidates(request: PageRequest, seen: ReadonlySet<string>): Promise<Candidates> {
+    const { reads } = this.#session.quorum.node
+    const keysOf = ({ entries }: Page): Map<string, Uint8Array> => {
+      const keys = new Map<string, Uint8Array>()
+      for (const entry of entries) {
+        const key = indexedRowKey(entry, request.table!)
+        const name = keyName(key)
+        if (!seen.has(name)) keys.set(name, key)
+      }
+      return keys
+    }
+    let own: Candidates | undefined
+    const page = await reads.scan(request, this.#level, (page) => {
+      const keys = keysOf(page)
+      const records = keys.size === 0 ? undefined : reads.get(requestedKeys([...keys.values()], 0), this.#level)
+      own = { page, keys, early: records?.catch(() => undefined) }
+    })
+    if (own !== undefined && page.encoded !== undefined && sameBytes(page.encoded, own.page.encoded!))
+      return { ...own, page }
+    return { page, keys: keysOf(page), early: undefined }
   }
 
   /** Returns the names of the span's keys that earlier statements wrote, ascending. */

@@ -8,6 +8,7 @@ export { type IndexDefinition, indexedRowKey, maxIndexedBytes } from './local-in
 export { encodeEntries, inBatches, operations, readEntries } from './messages.ts'
 export * from './mutation.ts'
 export * from './quorum-node.ts'
+export type { Page, PageRequest } from './read-coordinator.ts'
 export * from './record.ts'
 export { type RangeDigest, rangeDigests } from './refill.ts'
 export { repairStatus } from './repair-status.ts'

@@ -90,8 +90,11 @@ export class ReadCoordinator {
     })
   }
 
-  /** Throws connection_failure. */
-  scan(request: PageRequest, level: Consistency): Promise<Page> {
+  /**
+   * Throws connection_failure.
+   * @param preview receives this node's own page, if other replicas have yet to respond
+   */
+  scan(request: PageRequest, level: Consistency, preview?: (page: Page) => void): Promise<Page> {
     const { io, replica } = this.#context
     const { start, end, partition, reverse, limit } = request
     const isIndex = spaceOf(start) === indexSpace
@@ -108,7 +111,15 @@ export class ReadCoordinator {
     return withRetries(io, level, 'read', async () => {
       const ring = replica.ringOf(start, request.table)!
       const placements = isIndex ? ring.placements : ring.between(rangeOf(start), lastRangeOf(request))
-      const responses = await this.#ask(ring, placements, level, operations.scan, body, decode)
+      const responses = await this.#ask(
+        ring,
+        placements,
+        level,
+        operations.scan,
+        body,
+        decode,
+        preview && ((page) => preview(agreedPage(request, page))),
+      )
       const pages = [...responses.values()]
       if (pages.every((other) => isSamePage(pages[0], other))) return agreedPage(request, pages[0])
       const repairs = new Repairs(ring, [...responses.keys()])
@@ -125,6 +136,7 @@ export class ReadCoordinator {
     operation: number,
     body: (out: ByteWriter) => void,
     decode: (read: ByteReader) => T,
+    preview?: (own: T) => void,
   ): Promise<Map<NodeId, T>> {
     const { peers, stats } = this.#context
     const { requirements, nodes } = this.plan(ring, placements, level)
@@ -135,7 +147,11 @@ export class ReadCoordinator {
     }
     stats.reads++
     const request = peers.encode(operation, ring, body)
-    return gather(this.#context, requirements, nodes, (node) => peers.send(node, ring, request).then(decode))
+    return gather(this.#context, requirements, nodes, async (node) => {
+      const response = decode(await peers.send(node, ring, request))
+      if (node === peers.self && nodes.length > 1) preview?.(response)
+      return response
+    })
   }
 
   /**

@@ -282,3 +282,29 @@ test('a lookup follows its row to a new node', async () => {
   await on(4)('insert into single select generate_series(0, 29), 2')
   assert.deepEqual(await on(2)(sumByKeys), ['60'])
 })
+
+test('a replica reads by an index in one round trip, and in two if its entries are stale', async () => {
+  await using run = await started()
+  const { cluster, on, until } = run
+  await on(1)('create index on t (v)')
+  await on(1, 'all')(`insert into t select n, 'v' || n % 200 from generate_series(21, 620) n`)
+  await on(1)('analyze t')
+  const query = `select id from t where v = 'v30' order by id`
+  await until(1, `select count(*) from (${query}) s`, '3')
+  await cluster.advance('20s')
+  cluster.slow(1, [2, 3], '50ms')
+  const rows = rowsOf(cluster.connect(1))
+  const timed = async () => {
+    const before = cluster.now
+    return [String(await rows(query)), Math.round((cluster.now - before) / 100)]
+  }
+  assert.match(String(await rows(`explain ${query}`)), /t_v_idx/)
+  await timed()
+  assert.deepEqual(await timed(), ['30,230,430', 1])
+  // Node 1 learns of these writes 2 s after the others.
+  cluster.slow(2, [1], '2s')
+  await on(2)(`update t set v = case id when 30 then 'x' else 'v30' end where id in (30, 31)`)
+  const [ids, trips] = await timed()
+  assert.equal(ids, '31,230,430')
+  assert.ok(trips >= 2)
+})

@@ -247,10 +247,12 @@ class PipelineCompiler {
       if (name === '' || extra !== undefined) throw invalid(`"${field}" needs one accumulator, such as { $sum: 1 }`)
       if (!Object.hasOwn(accumulators, name)) throw unsupported('accumulator', name, Object.keys(accumulators))
       if (Array.isArray(argument)) throw invalid(`the accumulator ${name} takes one expression, not an array`)
+      const key = this.parameters.add(fieldName(field, 'an accumulated field'), 'text')
+      if (name === '$sum' && argument === 1) return `${key}, ${accumulators.$count('', '')}`
       inputs.push(`${this.#expression(withRanks(argument, this.#order))} as v${i}`)
       const rank = name === '$min' || name === '$max' ? rankOf(argument, this.#order) : undefined
       if (rank !== undefined) inputs.push(`${this.#expression(rank)} as r${i}`)
-      return `${this.parameters.add(fieldName(field, 'an accumulated field'), 'text')}, ${accumulators[name](`v${i}`, `${rank ? 'r' : 'v'}${i}`)}`
+      return `${key}, ${accumulators[name](`v${i}`, `${rank ? 'r' : 'v'}${i}`)}`
     })
     const document = [`'_id', min(id::text collate "C")::jsonb`, ...outputs].map(
       (pair) => `jsonb_build_object(${pair})`,

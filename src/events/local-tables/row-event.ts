@@ -62,7 +62,7 @@ function readCells(text: string): CellRow | undefined {
     return row
   } catch (error) {
     // Anybody may put anything into an event database: what is no delta changes no row.
-    if (error instanceof DbError || error instanceof SyntaxError || error instanceof DOMException) return undefined
+    if (error instanceof DbError || error instanceof SyntaxError) return undefined
     throw error
   }
 }
@@ -86,17 +86,12 @@ export function cellsText(cells: CellRow): string {
   scratch.length = 0
   const bytes = encodeCellRow(cells, scratch)
   if (bytes.length > slabBytes) scratch.take(slabBytes)
-  let binary = ''
-  for (let at = 0; at < bytes.length; at += 4096)
-    binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + 4096))
-  return btoa(binary)
+  return bytes.toBase64()
 }
 
-/** Raises a DOMException for what is no base64. */
+/** Throws SyntaxError for text that is not base64. */
 export function fromBase64(text: string): Uint8Array {
-  const binary = atob(text)
-  if (slabUsed + binary.length > slab.length) [slab, slabUsed] = [new Uint8Array(Math.max(slabBytes, binary.length)), 0]
-  const bytes = slab.subarray(slabUsed, (slabUsed += binary.length))
-  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i)
-  return bytes
+  if (slabUsed + text.length > slab.length) [slab, slabUsed] = [new Uint8Array(Math.max(slabBytes, text.length)), 0]
+  const { written } = slab.subarray(slabUsed).setFromBase64(text)
+  return slab.subarray(slabUsed, (slabUsed += written))
 }

@@ -13,7 +13,7 @@
  * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
 import { DbError, END, getU32, joinBytes, Mutex, maxTimestamp, microtask, putU32, ROW, WAIT } from '../../base/index.ts'
-import { copyBytes, copyOf, WriteSetBuilder } from '../../encoding/index.ts'
+import { type ByteWriter, copyBytes, copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import {
   type CommitLog,
@@ -194,7 +194,11 @@ export class EngineMaps {
     return out
   }
 
-  async scanPacked({ from, to, reverse, limit }: ScanOptions, prefix: Uint8Array): Promise<PackedEntries[]> {
+  async scanPacked(
+    { from, to, reverse, limit }: ScanOptions,
+    prefix: Uint8Array,
+    into?: ByteWriter,
+  ): Promise<PackedEntries[]> {
     const span = { start: joinBytes(prefix, from), end: joinBytes(prefix, to) }
     const cursor = this.#engine.cursor(span, maxTimestamp, { reverse })
     const out: PackedEntries[] = []
@@ -202,7 +206,7 @@ export class EngineMaps {
       for (let left = limit; left > 0;) {
         const step = cursor.next(Math.min(1_024, left))
         if (step === ROW) {
-          out.push(packEntries(cursor.batch, prefix.length))
+          out.push(packEntries(cursor.batch, prefix.length, into))
           left -= cursor.batch.count
         } else if (step === WAIT) await cursor.ready()
         else break
@@ -381,9 +385,9 @@ class EngineMap implements OrderedMap {
     return this.#maps.scan(options, this.#prefix)
   }
 
-  async scanPacked(options: ScanOptions): Promise<PackedEntries[]> {
+  async scanPacked(options: ScanOptions, out?: ByteWriter): Promise<PackedEntries[]> {
     this.#check()
-    return this.#maps.scanPacked(options, this.#prefix)
+    return this.#maps.scanPacked(options, this.#prefix, out)
   }
 
   async close(): Promise<void> {
@@ -409,11 +413,12 @@ function checkKey(length: number): void {
 }
 
 /** Copies a batch into one piece of memory. Entries that lie side by side are copied together. */
-function packEntries(batch: EntryBatch, prefixLength: number): PackedEntries {
+function packEntries(batch: EntryBatch, prefixLength: number, out: ByteWriter | undefined): PackedEntries {
   const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, count } = batch
   let size = 0
   for (let i = 0; i < count; i++) size += keyEnd[i] - keyStart[i] + valueEnd[i] - valueStart[i]
-  const copy = new Uint8Array(size)
+  out?.reserve(size)
+  const copy = out?.buffer.subarray(out.length, (out.length += size)) ?? new Uint8Array(size)
   const bounds: number[] = []
   let at = 0
   // The stretch that has yet to be copied. It ends at `at`.

@@ -7,6 +7,8 @@
  * Not here: versions, transactions, what keys mean (see layout.ts).
  */
 
+import type { ByteWriter } from '../../encoding/index.ts'
+
 export interface Entry {
   readonly key: Uint8Array
   readonly value: Uint8Array
@@ -51,8 +53,8 @@ export interface OrderedMap {
   get(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>
   /** Entries in key order (or reverse), the caller's to keep and not to change. Fewer than `limit` only at the end of the range. */
   scan(options: ScanOptions): Promise<Entry[]>
-  /** As `scan`, without objects for each entry. */
-  scanPacked?(options: ScanOptions): Promise<PackedEntries[]>
+  /** As `scan`, without objects for each entry. It appends the bytes to `out`, which a long scan can reuse for each page. */
+  scanPacked?(options: ScanOptions, out?: ByteWriter): Promise<PackedEntries[]>
   /** Later calls reject. What was written stays. */
   close(): Promise<void>
 }

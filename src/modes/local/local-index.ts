@@ -88,6 +88,7 @@ export class LocalIndex {
   /** Whether it has caught up once. Until then queries scan the table. */
   isBuilt = false
   readonly #id: number
+  readonly #prefix: Uint8Array
   readonly #termOf: (row: FoundRow) => Uint8Array
   readonly #mutex = new Mutex()
   #progress: { readonly source: string; readonly after: number } | undefined
@@ -101,6 +102,7 @@ export class LocalIndex {
     this.table = opened
     this.definition = indexDefinition(catalog, table, index)
     this.#id = index.storage
+    this.#prefix = prefixOf(index.storage)
     this.#termOf = (row) => {
       try {
         const values = json.values(row, columns)
@@ -149,7 +151,7 @@ export class LocalIndex {
   }
 
   #key(part: number, ...rest: Uint8Array[]): Uint8Array {
-    return Buffer.concat([prefixOf(this.#id), Uint8Array.of(part), ...rest])
+    return Buffer.concat([this.#prefix, Uint8Array.of(part), ...rest])
   }
 
   async #changes(after: number): Promise<Changes> {

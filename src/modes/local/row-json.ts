@@ -13,7 +13,7 @@ import { type JsonNode, memberOf, readJsonText, sourceOf } from '../../sql/funct
 import type { SqlArray } from '../../sql/types/container/array.ts'
 import { checkJsonDepth, parseJson } from '../../sql/types/json/json-parser.ts'
 import { quoteJson } from '../../sql/types/json/jsonb.ts'
-import { hstoreOid } from '../../sql/types/oids.ts'
+import { hstoreOid, int2Oid, int4Oid, int8Oid } from '../../sql/types/oids.ts'
 import { portableContext, type Type, type TypeContext, type Value } from '../../sql/types/type.ts'
 import { fromExactJson, toExactJson, withoutDomains } from './exact-json.ts'
 import { isMerging } from './local-table.ts'
@@ -31,6 +31,8 @@ interface Member {
   readonly stored: Uint8Array
   /** Its JSON numbers survive JSON.parse if they are safe integers, or in any case. */
   readonly numbers: 'integers' | 'all' | undefined
+  /** Of an integer type: a JSON integer of less than this magnitude is its value. Otherwise 0. */
+  readonly integerLimit: number
   readonly missing: Value
 }
 
@@ -40,6 +42,11 @@ interface Source {
 }
 
 const decoder = new TextDecoder()
+const integerLimits = new Map([
+  [int2Oid, 2 ** 15],
+  [int4Oid, 2 ** 31],
+  [int8Oid, 2 ** 53],
+])
 
 /** An event's JSON text, or an object from a view. A merged row has its cells, which hold the text of its values. */
 export type RowText =
@@ -85,6 +92,7 @@ export class RowJson {
         quoted: quoteJson(name),
         exactName: `$exact:${name}`,
         numbers,
+        integerLimit: integerLimits.get(column.type) ?? 0,
         missing,
       }
     })
@@ -189,6 +197,11 @@ export class RowJson {
       const m = this.#members[number - 1]
       if (m === undefined) continue
       const value = object instanceof StoredAnswer ? object.member(m.stored) : own(object, m.name)
+      if (Number.isInteger(value) && Math.abs(value as number) < m.integerLimit) {
+        // An integer has no −0.
+        into[number - 1] = (value as number) + 0
+        continue
+      }
       const text = plainText(value, m)
       try {
         if (value === undefined) into[number - 1] = m.missing

@@ -5,6 +5,7 @@
  */
 
 import { knobs } from '../../base/index.ts'
+import { ByteWriter } from '../../encoding/index.ts'
 import { type RowAnswer, rowsViewName } from '../../events/local-tables/rows-view.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import type { Views } from '../../events/store/views/index.ts'
@@ -55,16 +56,18 @@ export function groupPages({ views }: OpenTable, view: string, bound: number | u
   return entryPages(views, view, bound, (key, value) => [{ key, row: { row: value as Record<string, unknown> } }])
 }
 
-/** Rows of a merging table, those that live. */
+/** The live rows of a merging table. Each page overwrites the one before, because new memory costs more than the scan. */
 export function mergedPages({ views }: OpenTable, bound: number | undefined): RowPages {
   if (bound !== undefined) return entryPages(views, rowsViewName, bound, living)
   let behind: string | undefined
   let ended = false
+  const buffer = new ByteWriter()
   return async () => {
     if (ended) return undefined
+    buffer.reset()
     const rows: FoundRow[] = []
     let count = 0
-    for (const page of await views.records(rowsViewName, behind, knobs.localPageRows)) {
+    for (const page of await views.records(rowsViewName, behind, knobs.localPageRows, buffer)) {
       StoredAnswer.addAll(page, rows, (key, answer) => rows.push(...living(key, answer)))
       behind = keyOfState(page.bytes, page.bounds.at(-3), page.bounds.at(-2))
       count += page.bounds.length / 3

@@ -4,7 +4,9 @@
  *
  * Not here: how builds come about (builder.ts), the keys (space-keys.ts).
  */
+
 import { joinBytes, successor } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import type { Change, OrderedMap, PackedEntries } from '../ordered-map.ts'
 import type { EventParts } from './item.ts'
 import * as keys from './space-keys.ts'
@@ -66,11 +68,11 @@ export class BuildSpace {
   }
 
   /** Returns the encoded records of the keys after `behind`. `keyOfState` decodes an entry's key. */
-  async storedRecords(behind: string | undefined, limit: number): Promise<PackedEntries[]> {
+  async storedRecords(behind: string | undefined, limit: number, out: ByteWriter): Promise<PackedEntries[]> {
     const { to } = keys.kindRange(this.build, 's')
     const start = keys.stateKey(this.build, behind ?? '')
     const options = { from: behind === undefined ? start : successor(start), to, limit }
-    if (this.map.scanPacked) return this.map.scanPacked(options)
+    if (this.map.scanPacked) return this.map.scanPacked(options, out)
     return (await this.map.scan(options)).map(({ key, value }) => ({
       bytes: joinBytes(key, value),
       bounds: [0, key.length, key.length + value.length],

@@ -8,7 +8,9 @@
  *
  * Not here: folding (builder.ts), HTTP (wire/http).
  */
+
 import { DbError, Mutex } from '../../../base/index.ts'
+import type { ByteWriter } from '../../../encoding/index.ts'
 import type { Clock, Tasks } from '../../../io/ports.ts'
 import type { EventStore } from '../event-store.ts'
 import type { OrderedMap, PackedEntries } from '../ordered-map.ts'
@@ -133,7 +135,7 @@ export interface Views {
   /** Keys with answers, in the order of their UTF-8. A view of one state has the key ''. Errors as of `get`. */
   entries(name: string, options: EntriesOptions & ReadOptions): Promise<{ key: string; value: unknown }[]>
   /** As `entries`, but returns the stored key records (view-record.ts), also of keys without an answer. */
-  records(name: string, behind: string | undefined, limit: number): Promise<PackedEntries[]>
+  records(name: string, behind: string | undefined, limit: number, out: ByteWriter): Promise<PackedEntries[]>
   /**
    * What `get` would have answered. What is erased today counts as never received. Costs a fold from the nearest
    * snapshot that nothing later has come before. Errors: those of `get`; position_unknown; raise_exception (the view's code
@@ -316,8 +318,8 @@ class StoredViews implements Views {
     return space.answers(keys)
   }
 
-  async records(name: string, behind: string | undefined, limit: number) {
-    return (await this.#view(name).answering(true)).space.storedRecords(behind, limit)
+  async records(name: string, behind: string | undefined, limit: number, out: ByteWriter) {
+    return (await this.#view(name).answering(true)).space.storedRecords(behind, limit, out)
   }
 
   async entries(name: string, { from, behind, limit, asOf, wait = true }: EntriesOptions & ReadOptions) {

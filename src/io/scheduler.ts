@@ -5,7 +5,7 @@
  *   short statements   new input, then those that have yielded, then queued transactions, within the turn's budget
  *   long work          long statements and background work, which share one slice
  */
-import { knobs, probe } from '../base/index.ts'
+import { floatZero, knobs, probe } from '../base/index.ts'
 import { FairQueue, Share } from './fair-queue.ts'
 import type { Clock, Tasks, Timer } from './ports.ts'
 import { Stalls, stallMicros } from './stalls.ts'
@@ -54,18 +54,18 @@ export class Scheduler {
   #isTurnDue = false
   #anticipating: Timer | undefined
   #running: Task | undefined
-  #runningSince = 0
+  #runningSince = floatZero
   /** The task that was last taken from a queue, until it suspends. */
   #dispatched: Task | undefined
   #dispatchedFrom = this.#short
   /** In this turn: the running time so far, the short slices still to grant, and whether each queue has been served. */
-  #turnMicros = 0
-  #shortDue = 0
+  #turnMicros = floatZero
+  #shortDue = floatZero
   #hasRunShort = false
   #hasAdmitted = false
   #hasRunLong = false
   /** The transactions that were queued when the turn began, less those admitted since. */
-  #admissionsDue = 0
+  #admissionsDue = floatZero
   /** When a short statement last ran, its task, and when that of another task last did. */
   #shortAt = Number.NEGATIVE_INFINITY
   #shortTask: Task | undefined
@@ -74,10 +74,10 @@ export class Scheduler {
   #promptAt = Number.NEGATIVE_INFINITY
   /** When work outside the scheduler, such as Raft's or an embedding program's, last delayed a turn. */
   #foreignAt = Number.NEGATIVE_INFINITY
-  #suspendedAt = 0
+  #suspendedAt = floatZero
   /** A token bucket: the time that long work is owed as of `#creditAt`. */
-  #credit = 0
-  #creditAt = 0
+  #credit = floatZero
+  #creditAt = floatZero
 
   constructor(clock: Clock, tasks: Pick<Tasks, 'yield' | 'after'>) {
     this.clock = clock

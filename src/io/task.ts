@@ -1,5 +1,5 @@
 /** A unit of scheduling: a session's statements, or one kind of background work. scheduler.ts has the policy. */
-import { knobs } from '../base/index.ts'
+import { floatZero, knobs } from '../base/index.ts'
 import type { Share } from './fair-queue.ts'
 import type { Scheduler } from './scheduler.ts'
 
@@ -22,11 +22,11 @@ export class Task {
   readonly owner: TaskOwner
   weight = defaultWeight
   /** The running time of the current request's finished slices, without long overruns. */
-  usedMicros = 0
+  usedMicros = floatZero
   /** The end of the running slice, on the monotonic clock. */
-  deadline = 0
+  deadline = floatZero
   /** The rest of its slice while it is suspended. */
-  leftMicros = knobs.shortSliceMicros
+  leftMicros = floatZero
   /** When its last request ended, or NaN during a request. */
   idleSince = Number.NaN
   /** How many requests in a row came too late for the scheduler to wait for them. */
@@ -36,6 +36,7 @@ export class Task {
     this.scheduler = scheduler
     this.share = share
     this.owner = owner
+    this.leftMicros = knobs.shortSliceMicros
   }
 
   get isLong(): boolean {

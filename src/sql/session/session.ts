@@ -10,6 +10,7 @@ import {
   END,
   type ErrorCode,
   type ErrorFields,
+  floatZero,
   knobs,
   requireOrderingThread,
   type Step,
@@ -166,7 +167,7 @@ export class Session implements SqlSession, CommandContext {
   readonly #reports: StateReports = new StateReports(this)
   isSeeded = false
   effectCount = 0
-  work = 0
+  work = floatZero
 
   constructor(database: Database, processId: number, databaseOid: number, role: number, options: ConnectOptions) {
     this.database = database

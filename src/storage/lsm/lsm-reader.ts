@@ -6,7 +6,7 @@
  * Not here: scans (merge-cursor.ts).
  */
 
-import { END, knobs, probe, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
+import { END, floatZero, knobs, probe, ROW, type Step, type Timestamp, WAIT } from '../../base/index.ts'
 import type { Found, Slab, Span } from '../engine.ts'
 import type { StoredColumns } from './columnar/stored-columns.ts'
 import { readTuples } from './columnar/tuple-buffer.ts'
@@ -24,7 +24,7 @@ export class LsmFound implements Found {
   slab: Slab
   valueStart = 0
   valueEnd = 0
-  timestamp: Timestamp = 0
+  timestamp: Timestamp = floatZero
   acceptsColumns = false
   isScan = false
   cachedIn: Slab | undefined = undefined

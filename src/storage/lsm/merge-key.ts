@@ -7,20 +7,21 @@
  * A run that has words beside its entries gives both without a look at the entry: merges pass over keys that are far from
  * any cache, and waiting for them one by one is what would take their time.
  */
+import { floatZero } from '../../base/index.ts'
 import { compareAt, keyWord } from './order.ts'
 import { keyLengthMask, type Run } from './run.ts'
 
 export class MergeKey {
-  word = 0
-  word2 = 0
+  word = floatZero
+  word2 = floatZero
   length = 0
   /** Where what the words do not hold begins in the key; 0: they hold all of it. */
   rest = 0
   #run: Run | undefined
   #i = 0
   /** The words of what is common to the run, zeros behind it. */
-  #base = 0
-  #base2 = 0
+  #base = floatZero
+  #base2 = floatZero
   /** How much longer that is than what the merge shares; −1: the run's words are of no use. */
   #common = -1
 

@@ -9,7 +9,7 @@
  *
  * Not here: choosing among sources (merge-cursor.ts).
  */
-import { END, knobs, maxTimestamp, ROW, type Step } from '../../base/index.ts'
+import { END, floatZero, knobs, maxTimestamp, ROW, type Step } from '../../base/index.ts'
 import type { Slab } from '../engine.ts'
 import { batchCapacity, type SlabBatch } from '../entry-batch.ts'
 import { addEntry, addLive, addStretch } from './columnar/column-entries.ts'
@@ -49,7 +49,7 @@ export class Source {
   #heldKeyEnd = 0
   #heldValueEnd = 0
   #heldInfo = 0
-  #heldTimestamp = 0
+  #heldTimestamp = floatZero
 
   constructor(
     feed: Feed,

@@ -4,7 +4,7 @@
  * Input that is sorted by the keys takes the same way, but its groups are returned and dropped after each batch. Once the
  * groups fill their memory, the rows of further groups are sorted, which spills, and are aggregated like that.
  */
-import { DbError, END, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { DbError, END, floatZero, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { plainContext, type Type } from '../../types/type.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { sortedRest } from '../operators/hash-overflow.ts'
@@ -57,9 +57,9 @@ export class Aggregation extends BatchOperator {
   #complete = 0
   /** The set whose groups are being returned. */
   #set = 0
-  #hashMemory = 0
+  #hashMemory = floatZero
   /** The size at which groups spill. */
-  #limit = 0
+  #limit = floatZero
   #bytes = 0
   /** Aggregates the groups that had no room. */
   #rest: Aggregation | undefined

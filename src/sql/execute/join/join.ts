@@ -4,7 +4,7 @@
  *
  * Not here: joins by keys (hash-join.ts, merge-join.ts).
  */
-import { END, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, floatZero, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Type } from '../../types/type.ts'
 import { type Execution, type NodeDescription, Operator } from '../execution.ts'
 import { Lookahead } from '../lookahead.ts'
@@ -182,7 +182,7 @@ export class NestedLoop extends Join {
   #held = false
   readonly #keepsRight: boolean
   /** The right side's work since `open`. */
-  protected rightWork = 0
+  protected rightWork = floatZero
   /** After so many left rows, or so much of that work, `beyondLimit` may take over. */
   protected leftLimit = Number.POSITIVE_INFINITY
   protected workLimit = Number.POSITIVE_INFINITY

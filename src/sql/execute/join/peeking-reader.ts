@@ -1,5 +1,5 @@
 /** The probe side of a hash join. It can read ahead before the table is built, which shows a side with far fewer rows than expected. */
-import { END, ROW, type Step } from '../../../base/index.ts'
+import { END, floatZero, ROW, type Step } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Execution } from '../execution.ts'
 import { Arena } from '../vector/arena.ts'
@@ -15,7 +15,7 @@ export class PeekingReader extends BatchReader {
   #kept: RowStore | undefined = undefined
   #at = 0
   #bytes = 0
-  #work = 0
+  #work = floatZero
   /** The input's own last batch, while `batch` has kept rows. */
   #last: Batch | undefined = undefined
   #failure: unknown = undefined

@@ -7,7 +7,7 @@
  *
  * Not here: when a plan is better (plan/cost/replanner.ts).
  */
-import { END, knobs, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
+import { END, floatZero, knobs, probe, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
 import { valueBytes } from '../../types/value-bytes.ts'
@@ -47,9 +47,9 @@ export class Replanning extends OneInput {
   readonly #shown: Operator[] = []
   #restarts = 0
   #hasRestarted = false
-  #workBefore = 0
+  #workBefore = floatZero
   /** The session's work when the running plan began. */
-  #workBeforePlan = 0
+  #workBeforePlan = floatZero
   /** A stable routine may still raise a notice, or call a volatile one. */
   #effectsBefore = 0
   /** Only one operator of an execution is holding at a time: it owns `Execution.workLimit`. */

@@ -2,7 +2,7 @@
  * Cursors over a list of an index's key spans. One returns the entries of each span in turn. The other returns the table's
  * rows, and fills a batch from as many spans as it takes.
  */
-import { END, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, floatZero, knobs, probe, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { ColumnsRead, EngineCursor, EntryBatch } from '../../../storage/index.ts'
 import type { Execution } from '../execution.ts'
 import type { EntryReader } from './entry-reader.ts'
@@ -35,7 +35,7 @@ export class SpanCursor implements ScanCursor {
   protected readonly isRemote: boolean
   #cursor: ScanCursor | undefined = undefined
   /** The entries that the current span may still return. */
-  #remaining = 0
+  #remaining = floatZero
   #blocker: Execution['blocker'] = undefined
 
   constructor(x: Execution, scan: Scan, spans: readonly KeySpan[]) {

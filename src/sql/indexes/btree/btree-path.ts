@@ -175,6 +175,7 @@ export function btreePath(index: IndexAccess, request: IndexRequest): Path | und
       remoteCost(rel.scope.builder, reads, isRepeated(rel, conditions)),
     startup: penalty + (sortsGroups ? sortCost(group) : 0) + (merges ? lookupCost * lookups * misses : 0),
     ordered: ordered !== undefined,
+    isSingleRow: unique && list === undefined,
     keys: way === undefined || tests.length === 0 ? undefined : { served, count: selected, build: buildKeys },
     build: () => {
       noteUse()

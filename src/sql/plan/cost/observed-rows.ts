@@ -8,7 +8,7 @@
  * A plan that was made for a small table is also invalidated when the table grows, without waiting for ANALYZE.
  */
 
-import { getOrInsert, knobs, probe } from '../../../base/index.ts'
+import { floatZero, getOrInsert, knobs, probe } from '../../../base/index.ts'
 import type { RowObserver } from '../../execute/join/join.ts'
 import { isDry } from '../../execute/speculation.ts'
 import type { Entry, Query } from '../../query.ts'
@@ -61,7 +61,7 @@ export class ObservedRows {
   #surprises: Map<number, number> | undefined
   /** Of the runs that have come to their end. */
   #runs = 0
-  #work = 0
+  #work = floatZero
   #uses: Map<number, number> | undefined
 
   /** @param rows replaces the statement's corrections */

@@ -204,7 +204,7 @@ function loopOptions(
 
 export interface Lookup {
   readonly builder: PlanBuilder
-  readonly left: Pick<Path, 'rows' | 'ordered' | 'signature'>
+  readonly left: Pick<Path, 'rows' | 'ordered' | 'signature' | 'isSingleRow'>
   /** Returns the matches of one left row. */
   readonly inner: Path
   /** Returns all right rows. With it and the keys, the loop can switch to a hash join. */
@@ -219,19 +219,20 @@ export function lookupJoin(type: LoopType, input: Operator, lookup: Lookup): Ope
   const right = builder.recording(uses, () => built(inner))
   const outer = builder.clustered ? new Lookahead(input, { kind: 'read', work: [(x) => drain(x, right)] }) : input
   const options = loopOptions(builder, left.rows * Math.max(1, inner.rows))
-  const loop = maySwitch(lookup)
-    ? new AdaptiveLoop(type, outer, right, uses, {
-        ...options,
-        ...switchLimits(lookup),
-        right: built(whole!),
-        join: (l, r) => {
-          const join = hashJoin(type, l, r, keys!.keys, keys!.rest, builder)
-          join.spills &&= !left.ordered
-          join.peeks = true
-          return join
-        },
-      })
-    : new BatchLoop(type, outer, right, uses, options)
+  const loop =
+    !left.isSingleRow && maySwitch(lookup)
+      ? new AdaptiveLoop(type, outer, right, uses, {
+          ...options,
+          ...switchLimits(lookup),
+          right: built(whole!),
+          join: (l, r) => {
+            const join = hashJoin(type, l, r, keys!.keys, keys!.rest, builder)
+            join.spills &&= !left.ordered
+            join.peeks = true
+            return join
+          },
+        })
+      : new BatchLoop(type, outer, right, uses, options)
   loop.observeLeft = builder.observed.observer(left.signature, left.rows)
   return loop
 }

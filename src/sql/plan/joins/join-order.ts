@@ -282,12 +282,12 @@ function watched(
   right: Path | undefined,
   edges: readonly number[] | undefined,
 ): Path {
-  const { startup, cost, ordered, batched } = path
+  const { startup, cost, ordered, batched, isSingleRow } = path
   const build = (): Operator =>
-    edges === undefined
+    edges === undefined || isSingleRow
       ? path.build()
       : observed.joins.watch(path.build(), { left, right, rows, cost: orderCost(path), edges })
-  return { rows, startup, cost, ordered, batched, signature, build }
+  return { rows, startup, cost, ordered, batched, isSingleRow, signature, build }
 }
 
 /** The items of a search, and the conditions between them. */
@@ -523,6 +523,7 @@ function joinPair(
       rows,
       startup: left.startup,
       ordered: left.ordered,
+      isSingleRow: left.isSingleRow && lookup.path.isSingleRow,
       cost: left.cost + loopCost(loop, lookup.once) + rows * rowCost,
       build: () => lookupJoin('inner', built(left), loop),
     })

@@ -14,7 +14,7 @@ import { LateRegisters } from '../../execute/operators/rename.ts'
 import { CurrentRowScan } from '../../execute/scan/current-row.ts'
 import { ScanFilter } from '../../execute/scan/scan-filter.ts'
 import { SeqScan } from '../../execute/scan/seq-scan.ts'
-import type { TableAccess } from '../../execute/tables.ts'
+import type { IndexAccess, TableAccess } from '../../execute/tables.ts'
 import type { Expr, Func, SortItem } from '../../query.ts'
 import { readsPerRow, remoteCost } from '../cluster-planning.ts'
 import { forMember, relationRows } from '../cost/estimate.ts'
@@ -53,6 +53,8 @@ export interface Path {
   readonly ordered: boolean
   /** Its rows are expected to come in batches. The cost still includes decoding them. */
   readonly batched?: boolean
+  /** A unique key allows at most one row, so no estimate can be too low. */
+  readonly isSingleRow?: boolean | undefined
   /** Set if a count of its rows can correct the statement's next plan (cost/observed-rows.ts). */
   readonly signature?: number
   /** Set if the path can take part in an index intersection. */
@@ -122,6 +124,12 @@ function wholeTablePaths(
       { rows, startup: 0, cost: total * rowCost, ordered: false, build: () => pastScan(rel, access, usable, past) },
     ]
   }
+  const request = { rel, access, conditions: usable, total, rows, order }
+  scanObservers.get(scope.builder.context)?.(request)
+  const hasKey = isKeyLookup(rel, access, usable)
+  // No other index can beat one row by its primary key.
+  const byKey = hasKey ? indexPaths(request, access.primary).find((path) => path.isSingleRow) : undefined
+  if (byKey !== undefined) return [byKey]
   const out: Path[] = []
   const penalty = scope.builder.penalty('seqscan')
   const repeated = isRepeated(rel, usable)
@@ -137,12 +145,10 @@ function wholeTablePaths(
     ordered: false,
     build: () => withReadsAbove(usable, (own) => wholeScan(rel, access, own, total)),
   })
-  const request = { rel, access, conditions: usable, total, rows, order }
-  scanObservers.get(scope.builder.context)?.(request)
   out.push(...indexPaths(request))
   const intersection = intersectionPath(request, out)
   if (intersection !== undefined) out.push(intersection)
-  if (out.length > 1 && (isPageAfterKey(rel, access, usable) || isKeyLookup(rel, access, usable))) out.shift()
+  if (out.length > 1 && (hasKey || isPageAfterKey(rel, access, usable))) out.shift()
   for (const c of usable) {
     const path = unionPath(rel, c, usable, rows, (chosen) => {
       const ways = indexPaths({ rel, access, conditions: chosen, total, rows: total })
@@ -261,9 +267,10 @@ function currentPath(rel: Rel, access: TableAccess, current: Condition, conditio
 }
 
 /** Asks the method of each valid index, the primary key included, for its paths. */
-function indexPaths(request: IndexRequest): Path[] {
+function indexPaths(request: IndexRequest, only?: IndexAccess): Path[] {
   const { rel, access, conditions } = request
   const byIndex = access.searchable.concat(access.leadingIndex ?? [], access.exclusions).flatMap((index) => {
+    if (only !== undefined && index !== only) return []
     const { build, predicate } = index.info
     if (build || (predicate !== undefined && !implied(rel, predicate, conditions))) return []
     if (hasOutdatedKeys(rel.scope.builder.context, index.descriptor)) return []

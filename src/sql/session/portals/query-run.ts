@@ -3,7 +3,7 @@
  *
  * READ COMMITTED starts over with a new snapshot when a join meets a changed row, as long as no row has left.
  */
-import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
+import { END, floatZero, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import type { OwnedTransaction } from '../../../transaction/index.ts'
 import { Execution, type Operator } from '../../execute/execution.ts'
 import { Delete } from '../../execute/modify/modify.ts'
@@ -58,7 +58,7 @@ export class QueryRun extends StatementDriver {
   #firstRowMicros: number | undefined
   #isFinished = false
   /** The session's counted work when the execution began. */
-  #workBefore = 0
+  #workBefore = floatZero
 
   constructor(
     session: QuerySession,

@@ -6,7 +6,7 @@
  *
  * Not here: clients' queries (query-portal.ts), cursors (cursor.ts).
  */
-import { END, ROW, type Step } from '../../../base/index.ts'
+import { END, floatZero, ROW, type Step } from '../../../base/index.ts'
 import type { Transaction } from '../../../transaction/index.ts'
 import { Account, Execution } from '../../execute/execution.ts'
 import { MovableRun } from '../../execute/operators/movable.ts'
@@ -39,7 +39,7 @@ export class PlanRun extends StatementDriver {
   #closed = false
   /** The loop has had its turn since the last step. */
   #rested = true
-  #work = 0
+  #work = floatZero
   #hasEnded = false
 
   /** @param rowGoal see `Operator.rowGoal`; a cursor may stop after any row */

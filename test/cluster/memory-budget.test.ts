@@ -79,7 +79,35 @@ test(
       `create table t as select 1 id, ${list(4, (i) => `s c${i}`)} from repeat(md5('a'), 300000) s; checkpoint`,
     )
     await assert.rejects(db.query('select md5(c0), md5(c1), md5(c2), md5(c3) from t'), { code: '53200' })
+    await assert.rejects(db.query('create index on t (md5(c0), md5(c1), md5(c2), md5(c3))'), { code: '53200' })
     assert.deepEqual((await db.query('select id from t')).rows, [{ id: 1 }])
     assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
   },
 )
+
+test('the smallest node reads, indexes and updates a local table of large rows', onLinux, async (t) => {
+  const { db, peakMiB } = await serve(
+    t,
+    256,
+    `create table t (id int primary key, n int, v text) with (replication = local, "merge.n" = 'counter');
+     insert into t select n, 0, repeat(md5(n::text), 3000) from generate_series(1, 120) n`,
+  )
+  const total = async (condition: string) => (await db.query(`select sum(length(v) + n)::int from t ${condition}`)).rows
+  assert.deepEqual(await total(''), [{ sum: 11_520_000 }])
+  await db.query('create index on t (n)')
+  for (let from = 0; from < 120; from += 20)
+    await db.query(`update t set n = n + 1 where id between ${from + 1} and ${from + 20}`)
+  assert.deepEqual(await total('where n = 1'), [{ sum: 11_520_120 }])
+  await db.query('begin isolation level repeatable read')
+  assert.deepEqual(await total(''), [{ sum: 11_520_120 }])
+  assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
+})
+
+test('the smallest node compacts values that expand a hundredfold', onLinux, async (t) => {
+  const { db, peakMiB } = await serve(t, 256)
+  await db.query('create table t as select n, repeat(md5(n::text), 60000) v from generate_series(1, 60) n')
+  await db.query("update t set v = v || 'a'")
+  await db.query('vacuum t')
+  assert.deepEqual((await db.query('select sum(length(v))::int from t')).rows, [{ sum: 115_200_060 }])
+  assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
+})

@@ -165,7 +165,9 @@ export const serviceKnobs = {
   maxLocalIndexKeys: threshold(50_000, 5),
   /** Rows that a scan of a local table reads at once. */
   localPageRows: threshold(1_000, 2),
-  /** Size at which a read by keys ends early. */
+  /** Size at which a node ends a page of events, or a step of a view. */
+  eventPageBytes: threshold(4 << 20, 1024),
+  /** Size at which a page of a local table ends early. */
   localPageBytes: threshold(4 << 20, 128),
   /** Rows that a stream applier merges before it writes them. */
   streamFlushRows: threshold(4096, 2),

@@ -16,6 +16,7 @@ export function workerLimits(budget: MemoryBudget): { workers?: number; workerGa
 /** Sizes of buffers that no account sees. Each statement, connection or replica may have one. */
 const buffers = [
   'copyPieceBytes',
+  'eventPageBytes',
   'feedBatchBytes',
   'fetchBytes',
   'leaderlessSpillBytes',
@@ -29,6 +30,7 @@ const buffers = [
   'prefetchWindowBytes',
   'raftInflightBytes',
   'raftMessageBytes',
+  'recoveredPartBytes',
   'scanResponseBytes',
 ] as const
 

@@ -168,7 +168,11 @@ export class EngineMaps {
     await this.#lastWrite
   }
 
-  async get(keys: readonly Uint8Array[], prefix: Uint8Array): Promise<(Uint8Array | undefined)[]> {
+  async get(
+    keys: readonly Uint8Array[],
+    prefix: Uint8Array,
+    maxBytes = Number.POSITIVE_INFINITY,
+  ): Promise<(Uint8Array | undefined)[]> {
     const engine = this.#engine
     const found = engine.found()
     const out: (Uint8Array | undefined)[] = []
@@ -180,6 +184,7 @@ export class EngineMaps {
         step = engine.get(key, maxTimestamp, found)
       }
       out.push(step === END ? undefined : copyOf(found.slab.bytes, found.valueStart, found.valueEnd))
+      if ((maxBytes -= out.at(-1)?.length ?? 0) <= 0) break
     }
     return out
   }
@@ -195,7 +200,7 @@ export class EngineMaps {
   }
 
   async scanPacked(
-    { from, to, reverse, limit }: ScanOptions,
+    { from, to, reverse, limit, maxBytes = Number.POSITIVE_INFINITY }: ScanOptions,
     prefix: Uint8Array,
     into?: ByteWriter,
   ): Promise<PackedEntries[]> {
@@ -203,10 +208,12 @@ export class EngineMaps {
     const cursor = this.#engine.cursor(span, maxTimestamp, { reverse })
     const out: PackedEntries[] = []
     try {
-      for (let left = limit; left > 0;) {
+      for (let left = limit; left > 0 && maxBytes > 0;) {
         const step = cursor.next(Math.min(1_024, left))
         if (step === ROW) {
-          out.push(packEntries(cursor.batch, prefix.length, into))
+          const packed = packEntries(cursor.batch, prefix.length, maxBytes, into)
+          out.push(packed)
+          maxBytes -= packed.bytes.length - (prefix.length * packed.bounds.length) / 3
           left -= cursor.batch.count
         } else if (step === WAIT) await cursor.ready()
         else break
@@ -375,9 +382,9 @@ class EngineMap implements OrderedMap {
     return this.#maps.write(changes, this.#prefix, this.#isSpare, accepted)
   }
 
-  async get(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+  async get(keys: readonly Uint8Array[], maxBytes?: number): Promise<(Uint8Array | undefined)[]> {
     this.#check()
-    return this.#maps.get(keys, this.#prefix)
+    return this.#maps.get(keys, this.#prefix, maxBytes)
   }
 
   async scan(options: ScanOptions): Promise<Entry[]> {
@@ -412,11 +419,17 @@ function checkKey(length: number): void {
   throw new DbError('program_limit_exceeded', `a key of ${length} bytes is above the limit of ${maxKeyBytes}`)
 }
 
-/** Copies a batch into one piece of memory. Entries that lie side by side are copied together. */
-function packEntries(batch: EntryBatch, prefixLength: number, out: ByteWriter | undefined): PackedEntries {
-  const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd, count } = batch
-  let size = 0
-  for (let i = 0; i < count; i++) size += keyEnd[i] - keyStart[i] + valueEnd[i] - valueStart[i]
+/** Copies a batch into one piece of memory, up to the entry that reaches `maxBytes`. Entries that lie side by side are copied together. */
+function packEntries(
+  batch: EntryBatch,
+  prefixLength: number,
+  maxBytes: number,
+  out: ByteWriter | undefined,
+): PackedEntries {
+  const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = batch
+  let [size, count] = [0, 0]
+  for (; count < batch.count && size - count * prefixLength < maxBytes; count++)
+    size += keyEnd[count] - keyStart[count] + valueEnd[count] - valueStart[count]
   out?.reserve(size)
   const copy = out?.buffer.subarray(out.length, (out.length += size)) ?? new Uint8Array(size)
   const bounds: number[] = []

@@ -34,6 +34,8 @@ export interface ScanOptions {
   readonly reverse?: boolean
   /** At most so many entries. */
   readonly limit: number
+  /** The scan may end after the entry with which keys and values reach this size. */
+  readonly maxBytes?: number | undefined
 }
 
 export interface OrderedMap {
@@ -49,9 +51,9 @@ export interface OrderedMap {
    * durable.
    */
   write(changes: readonly Change[], accepted?: () => void): Promise<void>
-  /** Values in the order of the keys; undefined where there is none. */
-  get(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>
-  /** Entries in key order (or reverse), the caller's to keep and not to change. Fewer than `limit` only at the end of the range. */
+  /** Values in the order of the keys; undefined where there is none. It may end after the value that reaches `maxBytes`. */
+  get(keys: readonly Uint8Array[], maxBytes?: number): Promise<(Uint8Array | undefined)[]>
+  /** Entries in key order (or reverse), the caller's to keep and not to change. Fewer than `limit` only at the end of the range, or at `maxBytes`. */
   scan(options: ScanOptions): Promise<Entry[]>
   /** As `scan`, without objects for each entry. It appends the bytes to `out`, which a long scan can reuse for each page. */
   scanPacked?(options: ScanOptions, out?: ByteWriter): Promise<PackedEntries[]>

@@ -22,14 +22,18 @@ lowerThreadPriority(5)
 const turnMs = 0.2
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 let turnBegan = 0
-let turns = 0
-/** A merge decompresses many times its input, so a job's garbage cannot wait for its end. */
-const turnsPerCollection = 16
+/** A merge decompresses many times its input, so a job's garbage cannot wait for its end. One large value can fill a turn. */
+const garbageCheckMs = 2
+let garbageCheckedAt = 0
 
 /** Sleeps when the turn is over: for some 60 microseconds, or on a crowded machine for two turns. */
 function pause(): void {
-  if (performance.now() - turnBegan < turnMs) return
-  if (++turns % turnsPerCollection === 0) collectGarbage()
+  const now = performance.now()
+  if (now - turnBegan < turnMs) return
+  if (now - garbageCheckedAt >= garbageCheckMs) {
+    collectGarbage()
+    garbageCheckedAt = performance.now()
+  }
   Atomics.wait(nobody, 0, 0, crowding.cell[0] === 1 ? 2 * turnMs : 0.001)
   turnBegan = performance.now()
 }

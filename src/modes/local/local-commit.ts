@@ -9,7 +9,7 @@
  *
  * Not here: what was written (local-writes.ts), the transaction (transaction/).
  */
-import { DbError, END, getOrInsert, type Step, WAIT } from '../../base/index.ts'
+import { DbError, END, getOrInsert, knobs, type Step, WAIT } from '../../base/index.ts'
 import { cellToleranceMicros, rowEvent } from '../../events/local-tables/row-event.ts'
 import { deltaOf, type RowStep } from '../../events/local-tables/row-step.ts'
 import { type RowAnswer, rowsViewName, stateCells } from '../../events/local-tables/rows-view.ts'
@@ -169,8 +169,14 @@ async function deltas(tables: LocalTables, table: OpenTable, writes: readonly Lo
     getOrInsert(steps, key, () => []).push(what as RowStep)
   }
   const out: Events = []
-  const answers = (await table.views.getAll(rowsViewName, [...steps.keys()])).reverse()
-  for (const [row, list] of steps) {
+  const rows = [...steps.keys()]
+  let answers: unknown[] = []
+  for (const [i, row] of rows.entries()) {
+    if (answers.length === 0)
+      answers = (
+        await table.views.getAll(rowsViewName, rows.slice(i, i + knobs.localPageRows), knobs.localPageBytes)
+      ).reverse()
+    const list = steps.get(row)!
     const answer = answers.pop() as RowAnswer | undefined
     const before = answer === undefined ? undefined : stateCells(answer)
     const seen = before === undefined ? 0 : newestTimestamp(before)

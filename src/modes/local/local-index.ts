@@ -41,6 +41,7 @@ interface Changes {
   readonly rows: readonly { readonly key: string; readonly row: RowText | undefined }[]
   readonly next: number
   readonly reset: boolean
+  readonly hasMore: boolean
 }
 
 export function termOf(types: readonly Type[], values: readonly Value[]): Uint8Array {
@@ -157,22 +158,24 @@ export class LocalIndex {
   async #changes(after: number): Promise<Changes> {
     const { store, views, merging } = this.table
     if (merging) {
-      const { changes, next, reset } = await views.corrections(rowsViewName, after, knobs.localPageRows)
-      return { rows: changes.map(({ key, new: value }) => ({ key, row: living(key, value)[0]?.row })), next, reset }
+      const page = await views.corrections(rowsViewName, after, knobs.localPageRows, knobs.localPageBytes)
+      const rows = page.changes.map(({ key, new: value }) => ({ key, row: living(key, value)[0]?.row }))
+      return { rows, next: page.next, reset: page.reset, hasMore: page.isCut ?? rows.length === knobs.localPageRows }
     }
+    const end = store.position
     const { events, next } = await store.changes(after, knobs.localPageRows)
     return {
       rows: events.map(({ key, value, redacted }) => ({ key, row: redacted ? undefined : value })),
       next,
       reset: false,
+      hasMore: events.length > 0 && next < end,
     }
   }
 
   async #advance(): Promise<boolean> {
     if (this.#isClosed) return false
-    const { store, derived, merging } = this.table
+    const { store, derived } = this.table
     const source = `${store.identity.incarnation} ${this.definition}`
-    const end = store.position
     this.#progress ??= JSON.parse(
       Buffer.from((await derived.get([this.#key(progressPart)]))[0] ?? Buffer.from('{}')).toString(),
     )
@@ -184,9 +187,8 @@ export class LocalIndex {
       return true
     }
     if (page.rows.length > 0) await this.#write(page, { source, after: page.next })
-    const hasMore = merging ? page.rows.length === knobs.localPageRows : page.rows.length > 0 && page.next < end
-    this.isBuilt ||= !hasMore
-    return hasMore
+    this.isBuilt ||= !page.hasMore
+    return page.hasMore
   }
 
   async #write({ rows }: Changes, progress: { source: string; after: number }): Promise<void> {

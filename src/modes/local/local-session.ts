@@ -89,9 +89,9 @@ export class LocalSession implements TransactionParticipant {
     if (this.#commit === undefined) {
       const publishes = !this.applies && writesBridged(this.#session, tx)
       if (this.writes.length === 0 && !publishes) return END
-      const { catalog, tables, types, participants } = this.#session
+      const { catalog, memory, tables, types, participants } = this.#session
       participants.activate()
-      const publisher = publishes ? { catalog, tables, types, restored: this.restored } : undefined
+      const publisher = publishes ? { catalog, memory, tables, types, restored: this.restored } : undefined
       this.#commit = new LocalCommit(this.tables, this.writes, tx, publisher)
     }
     return this.#commit.prepare()

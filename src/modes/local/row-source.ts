@@ -67,12 +67,12 @@ export function mergedPages({ views }: OpenTable, bound: number | undefined): Ro
     buffer.reset()
     const rows: FoundRow[] = []
     let count = 0
-    for (const page of await views.records(rowsViewName, behind, knobs.localPageRows, buffer)) {
+    for (const page of await views.records(rowsViewName, behind, knobs.localPageRows, knobs.localPageBytes, buffer)) {
       StoredAnswer.addAll(page, rows, (key, answer) => rows.push(...living(key, answer)))
       behind = keyOfState(page.bytes, page.bounds.at(-3), page.bounds.at(-2))
       count += page.bounds.length / 3
     }
-    ended = count < knobs.localPageRows
+    ended = count < knobs.localPageRows && buffer.length < knobs.localPageBytes
     return rows
   }
 }
@@ -85,25 +85,31 @@ function entryPages(
 ): RowPages {
   const asOf = bound === undefined ? undefined : { position: bound }
   let behind: string | undefined
-  let ended = false
   return async () => {
-    if (ended) return undefined
-    const found = await views.entries(name, { behind, limit: knobs.localPageRows, asOf })
-    if (found.length < knobs.localPageRows) ended = true
+    const found = await views.entries(name, {
+      behind,
+      limit: knobs.localPageRows,
+      maxBytes: knobs.localPageBytes,
+      asOf,
+    })
+    if (found.length === 0) return undefined
     behind = found.at(-1)?.key
     return found.flatMap(({ key, value }) => rows(key, value))
   }
 }
 
 function mergedByKey({ views }: OpenTable, keys: readonly string[], bound: number | undefined): RowPages {
-  const read = (page: string[]): Promise<unknown[]> =>
-    bound === undefined
-      ? views.getAll(rowsViewName, page)
-      : Promise.all(page.map((key) => views.asOf(rowsViewName, { position: bound }, key)))
+  const read = async (page: string[]): Promise<unknown[]> => {
+    // The present answers tell how many keys fit into a page.
+    const present = await views.getAll(rowsViewName, page, knobs.localPageBytes)
+    if (bound === undefined) return present
+    return Promise.all(present.map((_, i) => views.asOf(rowsViewName, { position: bound }, page[i])))
+  }
   let done = 0
   return async () => {
-    const page = keys.slice(done, (done += knobs.localPageRows))
-    return page.length === 0 ? undefined : (await read(page)).flatMap((answer, i) => living(page[i], answer))
+    if (done === keys.length) return undefined
+    const answers = await read(keys.slice(done, done + knobs.localPageRows))
+    return answers.flatMap((answer) => living(keys[done++], answer))
   }
 }
 
@@ -117,8 +123,8 @@ export async function pageByKey(
     const { events, afterKey } = await store.range({ afterKey: after, limit })
     return { found: rowsOf(events, store.position), next: afterKey }
   }
-  const entries = await views.entries(rowsViewName, { behind: after, limit })
-  return { found: entries.flatMap(({ key, value }) => living(key, value)), next: entries[limit - 1]?.key }
+  const entries = await views.entries(rowsViewName, { behind: after, limit, maxBytes: knobs.localPageBytes })
+  return { found: entries.flatMap(({ key, value }) => living(key, value)), next: entries.at(-1)?.key }
 }
 
 export function rowsByKey(table: OpenTable, keys: readonly string[], bound?: number): RowPages {

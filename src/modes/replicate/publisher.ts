@@ -2,11 +2,13 @@
  * The publisher that bridges and stream tables share. At commit it derives each row's net change from the write buffer,
  * so cascades, COPY and savepoints need no hooks. A sink puts the changes in an outbox, in the same transaction.
  */
+
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../base/index.ts'
 import { copyOf } from '../../encoding/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { readFoundRow } from '../../sql/execute/large-values.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
+import type { StatementMemory } from '../../sql/execute/session.ts'
 import { rowSpan, type TableAccess } from '../../sql/execute/tables.ts'
 import type { Value } from '../../sql/types/type.ts'
 import type { Found } from '../../storage/index.ts'
@@ -30,12 +32,14 @@ export function writtenTables(tables: ReadonlyMap<number, RelationDescriptor>, t
 export class Publisher {
   /** Set at each WAIT. */
   blocker: { ready(): Promise<void> } | undefined
+  readonly memory: StatementMemory
   readonly #tx: Transaction
   /** Reads committed data. The row locks of `#tx` keep the written rows unchanged in it. */
   readonly #committed: OwnedTransaction
 
   /** Call `close` afterwards. */
-  constructor(tx: Transaction) {
+  constructor(tx: Transaction, memory: StatementMemory) {
+    this.memory = memory
     this.#tx = tx
     this.#committed = tx.store.begin(new LockOwner(0), 'read committed', true)
     this.#committed.startStatement()

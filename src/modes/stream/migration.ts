@@ -183,7 +183,7 @@ export function* convertBaselines(session: DdlContext, table: StreamTable, chang
   const committed = session.database.catalog(session.databaseOid).relation(table.descriptor.oid)
   if (committed === undefined) return
   const tx = session.transaction()
-  const reader = new Publisher(tx)
+  const reader = new Publisher(tx, session.memory)
   function* store(state: RowState, key: Uint8Array): Writing<RowState> {
     const [baselineKey, committedKey] = [table.versionKey(versionSpaces.baselines, key), Buffer.from(key)]
     committedKey.writeUInt32BE(committed!.storage)

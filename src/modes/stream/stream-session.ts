@@ -152,7 +152,7 @@ export class StreamSession implements TransactionParticipant {
     const { cluster } = session.database
     const committed = session.database.catalog(session.databaseOid)
     this.#entry ??= new ByteWriter(entryCapacity)
-    this.#publisher = new Publisher(tx)
+    this.#publisher = new Publisher(tx, session.memory)
     for (const descriptor of tables) {
       if (this.converted.has(descriptor.oid)) continue
       const table = streamTable(session, descriptor)

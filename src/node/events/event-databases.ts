@@ -188,14 +188,20 @@ export class NodeEventDatabases implements EventDatabases {
   async #open(name: string, { schema, peers = [] }: Registered): Promise<Opened> {
     const { io, web, openMap } = this.#options
     const { clock, random, tasks, log } = io
-    const store = await openEventStore({ name, map: await openMap(`events/${name}`), clock, random })
+    const store = await openEventStore({
+      name,
+      map: await openMap(`events/${name}`),
+      clock,
+      random,
+      limits: { pageBytes: knobs.eventPageBytes },
+    })
     const derived = await openMap(`views/${name}`)
     const views = await openViews({
       map: derived,
       stores: [store],
       clock,
       tasks: io.scheduler.paced('event views'),
-      limits: { sliceMicros: knobs.contendedSliceMicros },
+      limits: { sliceMicros: knobs.contendedSliceMicros, batchBytes: knobs.eventPageBytes },
     })
     this.#views.set(name, views)
     const links = new EventLinks(store, { web, tasks, random, guest: io.guest }, log, this.#options.syncPeers)

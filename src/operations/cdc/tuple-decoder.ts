@@ -1,5 +1,5 @@
 /** Decodes the tuples of past commits with the descriptors of their time. */
-import { getOrInsert, type Timestamp } from '../../base/index.ts'
+import { getOrInsert, largeAllocationBytes, type Timestamp } from '../../base/index.ts'
 import { hasOutOfLine } from '../../encoding/index.ts'
 import type { Catalog } from '../../sql/catalog/catalog.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
@@ -49,7 +49,11 @@ export class TupleDecoder {
   async assemble(table: TableAccess, key: Uint8Array, tuple: Uint8Array, at: Timestamp): Promise<Uint8Array> {
     if (!hasOutOfLine(tuple, 0)) return tuple
     return this.readAt(at, async (tx) => {
-      const reader = new LargeValueReader(tx, { blocker: undefined }, table, 'snapshot')
+      // A feed cannot skip a row, so it frees memory and goes on.
+      const requireForRead = (bytes: number): void => {
+        if (bytes > largeAllocationBytes) this.#session.database.memory.guard?.makeRoom(bytes)
+      }
+      const reader = new LargeValueReader(tx, { blocker: undefined, memory: { requireForRead } }, table, 'snapshot')
       for (const steps = reader.assemble(key, tuple, at); ; await tx.blocker!.ready()) {
         const { done, value } = steps.next()
         if (done) return value.bytes

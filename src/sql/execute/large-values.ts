@@ -22,12 +22,15 @@ import type { StatementMemory } from './session.ts'
 import { settled } from './settled.ts'
 import type { TableAccess } from './tables.ts'
 
-/** Gets the blocker of each WAIT. */
-export interface Waiter {
-  blocker: { ready(): Promise<void> } | undefined
-  /** An execution has one. */
-  readonly session?: { readonly memory: StatementMemory }
+interface MemoryUser {
+  readonly memory: Pick<StatementMemory, 'requireForRead'>
 }
+
+/** An execution or a session, which gets the blocker of each WAIT and grants the memory. */
+export type Waiter = { blocker: { ready(): Promise<void> } | undefined } & (
+  | MemoryUser
+  | { readonly session: MemoryUser }
+)
 
 /** How a row was read: at the transaction's snapshot, or in its newest version. */
 export type ReadMode = 'snapshot' | 'latest'
@@ -94,10 +97,11 @@ export class LargeValueReader {
     // The local replicas of a row and of its values may be at different points.
     if (wanted.size > 0 && tx.run.mode === 'optimistic') throw abandoned
     const values = new Map<number, Uint8Array>()
+    const { memory } = 'session' in this.#waiter ? this.#waiter.session : this.#waiter
     let total = 0
     for (const [position, { slot, length }] of wanted) {
       // The stored value, the tuple, and the decoded value.
-      this.#waiter.session?.memory.requireForRead(3 * (total += length))
+      memory.requireForRead(3 * (total += length))
       const step = yield* this.#read(key, valueKey(key, slot), timestamp)
       const { slab, valueStart, valueEnd } = tx.found
       if (step !== ROW || valueEnd - valueStart !== length) throw this.#missing()

@@ -65,6 +65,8 @@ interface Group {
 
 const page = 256
 
+export class OversizedBatch extends Error {}
+
 export class Batch {
   readonly #place: Workplace
   readonly #positions: readonly number[]
@@ -148,13 +150,17 @@ export class Batch {
       this.changes.push({ key: keyedMark(space.build, 'k', before.key, item.mark), value: undefined })
   }
 
-  /** Folds. @param hold states that are at hand. Throws ViewFailure. */
-  async fold(hold: (key: string) => Held | undefined): Promise<void> {
+  /**
+   * Throws ViewFailure, or OversizedBatch if the other states are larger than `maxBytes`.
+   * @param hold returns a state that is in memory
+   */
+  async fold(hold: (key: string) => Held | undefined, maxBytes: number | undefined): Promise<void> {
     const { view, space, pace, sources, snapshotEvery } = this.#place
     const names = [...this.#groups.keys()]
     const absent = names.filter((n) => hold(n) === undefined)
     const read = new Map<string, KeyRecord | undefined>()
-    for (const [i, record] of (await space.records(absent)).entries()) read.set(absent[i], record)
+    for (const [i, record] of (await space.records(absent, maxBytes)).entries()) read.set(absent[i], record)
+    if (read.size < absent.length) throw new OversizedBatch()
     for (const [key, group] of this.#groups) {
       if (pace.due) await pace.rest()
       const record = hold(key)?.record ?? read.get(key)

@@ -20,6 +20,8 @@ export interface Applied {
 }
 
 const page = 256
+/** Limit: the records that one read takes, apart from its last. */
+const pageBytes = 1 << 20
 
 export class BuildSpace {
   readonly map: OrderedMap
@@ -35,13 +37,20 @@ export class BuildSpace {
     return found && decodeText<Progress>(found)
   }
 
-  async records(names: readonly string[]): Promise<(KeyRecord | undefined)[]> {
-    const found = await this.map.get(names.map((n) => keys.stateKey(this.build, n)))
+  /** It may end early at `maxBytes`, as may the other reads that take it. */
+  async records(names: readonly string[], maxBytes?: number): Promise<(KeyRecord | undefined)[]> {
+    const found = await this.map.get(
+      names.map((n) => keys.stateKey(this.build, n)),
+      maxBytes,
+    )
     return found.map((bytes) => bytes && decodeKeyRecord(bytes))
   }
 
-  async answers(names: readonly string[]): Promise<unknown[]> {
-    const found = await this.map.get(names.map((n) => keys.stateKey(this.build, n)))
+  async answers(names: readonly string[], maxBytes: number): Promise<unknown[]> {
+    const found = await this.map.get(
+      names.map((n) => keys.stateKey(this.build, n)),
+      maxBytes,
+    )
     return found.map((bytes) => bytes && decodeAnswer(bytes))
   }
 
@@ -50,28 +59,38 @@ export class BuildSpace {
     from?: string
     behind?: string
     limit: number
+    maxBytes?: number | undefined
   }): Promise<{ key: string; value: unknown }[]> {
     const out: { key: string; value: unknown }[] = []
     const { to } = keys.kindRange(this.build, 's')
     let from = keys.stateKey(this.build, options.from ?? '')
     if (options.behind !== undefined) from = successor(keys.stateKey(this.build, options.behind))
-    while (out.length < options.limit) {
-      const found = await this.map.scan({ from, to, limit: page })
+    for (let left = options.maxBytes ?? Number.POSITIVE_INFINITY; out.length < options.limit && left > 0;) {
+      const found = await this.map.scan({ from, to, limit: page, maxBytes: pageBytes })
+      let bytes = 0
       for (const { key, value } of found) {
+        bytes += key.length + value.length
         const answer = decodeAnswer(value)
-        if (answer !== undefined && out.length < options.limit) out.push({ key: keys.keyOfState(key), value: answer })
+        if (answer === undefined || out.length === options.limit) continue
+        out.push({ key: keys.keyOfState(key), value: answer })
+        left -= value.length
       }
-      if (found.length < page) break
+      if (found.length < page && bytes < pageBytes) break
       from = successor(found[found.length - 1].key)
     }
     return out
   }
 
   /** Returns the encoded records of the keys after `behind`. `keyOfState` decodes an entry's key. */
-  async storedRecords(behind: string | undefined, limit: number, out: ByteWriter): Promise<PackedEntries[]> {
+  async storedRecords(
+    behind: string | undefined,
+    limit: number,
+    maxBytes: number,
+    out: ByteWriter,
+  ): Promise<PackedEntries[]> {
     const { to } = keys.kindRange(this.build, 's')
     const start = keys.stateKey(this.build, behind ?? '')
-    const options = { from: behind === undefined ? start : successor(start), to, limit }
+    const options = { from: behind === undefined ? start : successor(start), to, limit, maxBytes }
     if (this.map.scanPacked) return this.map.scanPacked(options, out)
     return (await this.map.scan(options)).map(({ key, value }) => ({
       bytes: joinBytes(key, value),
@@ -80,12 +99,21 @@ export class BuildSpace {
   }
 
   /** Keys changed after a change's number, oldest change first, with what they are now. */
-  async changed(after: number, limit: number): Promise<{ sequence: number; key: string; record: KeyRecord }[]> {
+  async changed(
+    after: number,
+    limit: number,
+    maxBytes?: number,
+  ): Promise<{ found: { sequence: number; key: string; record: KeyRecord }[]; isCut: boolean }> {
     const { to } = keys.kindRange(this.build, 'f')
-    const found = await this.map.scan({ from: keys.feedKey(this.build, after + 1), to, limit })
-    const names = found.map((e) => decodeText<string>(e.value))
-    const records = await this.records(names)
-    return names.map((key, i) => ({ sequence: keys.sequenceOfFeed(found[i].key), key, record: records[i]! }))
+    const feed = await this.map.scan({ from: keys.feedKey(this.build, after + 1), to, limit })
+    const names = feed.map((e) => decodeText<string>(e.value))
+    const records = await this.records(names, maxBytes)
+    const found = records.map((record, i) => ({
+      sequence: keys.sequenceOfFeed(feed[i].key),
+      key: names[i],
+      record: record!,
+    }))
+    return { found, isCut: found.length < feed.length }
   }
 
   /** Snapshots of a key behind a mark, up to the end, at most `limit`. */

@@ -9,7 +9,7 @@
  */
 import { Mutex } from '../../../base/index.ts'
 import type { EventStore } from '../event-store.ts'
-import { type AnswerChange, Batch, type Held, type Workplace } from './batch.ts'
+import { type AnswerChange, Batch, type Held, OversizedBatch, type Workplace } from './batch.ts'
 import type { BuildSpace } from './build-space.ts'
 import { Folding, type Pace } from './folding.ts'
 import { keyHistory, type Source, wholeHistory } from './history.ts'
@@ -25,9 +25,10 @@ export interface BuildLimits {
   readonly heldKeys: number
   /** Events of one step; fewer when they are long. */
   readonly batchEvents: number
+  /** The size of one step's events, of the states that it reads, and of the held states. */
+  readonly batchBytes: number
 }
 
-const batchBytes = 4 << 20
 /** Events of one step when they come late: all of them cost one fold from the first one's place on. */
 const lateEvents = 65_536
 const page = 256
@@ -40,6 +41,8 @@ export class Builder {
   readonly #limits: BuildLimits
   #progress: Progress
   #held = new Map<string, Held>()
+  /** The JSON length of those states. */
+  #heldBytes = 0
   #limit: number
   /** Grows when snapshots may have lost their validity. */
   #generation = 0
@@ -111,7 +114,8 @@ export class Builder {
         } catch (error) {
           // States may have been changed half way.
           this.#held.clear()
-          if (this.#limit === 1 || !(error instanceof ViewFailure)) throw error
+          this.#heldBytes = 0
+          if (this.#limit === 1 || !(error instanceof ViewFailure || error instanceof OversizedBatch)) throw error
           this.#limit = Math.ceil(this.#limit / 2)
         }
       }
@@ -144,6 +148,7 @@ export class Builder {
   /** Folds, writes, and only then believes it. */
   async #done(received: readonly { item: Item; redacted: boolean }[], progress: Progress): Promise<AnswerChange[]> {
     const { tip, sequence } = this.#progress
+    const { batchBytes } = this.#limits
     const batch = new Batch(
       this.#place,
       progress.stores.map((s) => s.position),
@@ -151,7 +156,7 @@ export class Builder {
       sequence,
     )
     await batch.take(received)
-    await batch.fold((key) => this.#held.get(key))
+    await batch.fold((key) => this.#held.get(key), this.#limit > 1 ? batchBytes : undefined)
     const last = received.reduce((mark, { item }) => (item.mark > mark ? item.mark : mark), tip)
     const next = { ...progress, tip: last, sequence: batch.sequence }
     batch.changes.push({ key: progressKey(this.space.build), value: encodeText(next) })
@@ -159,18 +164,24 @@ export class Builder {
     if (batch.late) this.#generation++
     this.#progress = next
     for (const [key, held] of batch.held) {
-      this.#held.delete(key)
+      this.#forget(key, this.#held.get(key))
       this.#held.set(key, held)
+      this.#heldBytes += held.record.state.length
     }
-    for (const key of this.#held.keys()) {
-      if (this.#held.size <= this.#limits.heldKeys) break
-      this.#held.delete(key)
+    for (const [key, held] of this.#held) {
+      if (this.#held.size <= (this.#heldBytes > batchBytes ? 1 : this.#limits.heldKeys)) break
+      this.#forget(key, held)
     }
     const bytes = received.reduce((sum, { item }) => sum + item.event.bytes.length, 0)
     const fits = bytes < batchBytes
     const most = batch.again ? lateEvents : this.#limits.batchEvents
     this.#limit = fits ? Math.min(this.#limit * 2, most) : Math.max(1, this.#limit >> 1)
     return batch.answers
+  }
+
+  #forget(key: string, held: Held | undefined): void {
+    this.#held.delete(key)
+    this.#heldBytes -= held?.record.state.length ?? 0
   }
 
   /**

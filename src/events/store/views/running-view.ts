@@ -50,7 +50,7 @@ export interface RunningOptions {
 
 interface Read {
   readonly space: BuildSpace
-  changed(after: number, limit: number): Promise<CorrectionsPage>
+  changed(after: number, limit: number, maxBytes?: number): Promise<CorrectionsPage>
 }
 
 export class RunningView {
@@ -356,7 +356,7 @@ export class RunningView {
     const note = view.#note.answering
     if (note === undefined || view.#failure !== undefined) throw view.#unanswered()
     const space = view.#ready ? view.#builder.space : new BuildSpace(view.#shelf.map, note.build)
-    return { space, changed: (after, limit) => view.#changed(space, after, limit) }
+    return { space, changed: (after, limit, maxBytes) => view.#changed(space, after, limit, maxBytes) }
   }
 
   /** As `settled`, after a retry: the disk may have space again, or the offending event may be erased. */
@@ -384,10 +384,10 @@ export class RunningView {
     return view.#builder
   }
 
-  async #changed(space: BuildSpace, after: number, limit: number): Promise<CorrectionsPage> {
+  async #changed(space: BuildSpace, after: number, limit: number, maxBytes?: number): Promise<CorrectionsPage> {
     const reset = after > 0 && Math.floor(after / 2 ** 32) !== space.build
     const from = reset || after === 0 ? space.build * 2 ** 32 : after
-    const found = await space.changed(from, limit)
+    const { found, isCut } = await space.changed(from, limit, maxBytes)
     const changes = found.map(({ sequence, key, record }): ViewChange => {
       const kind = !reset && after > 0 && record.corrected > after ? 'correction' : 'advance'
       const { answer, before, changedAt } = record
@@ -395,7 +395,7 @@ export class RunningView {
       const old = kind === 'correction' ? value(before) : undefined
       return { view: this.name, key, sequence, kind, old, new: value(answer), positions }
     })
-    return { changes, next: found.at(-1)?.sequence ?? from, reset }
+    return { changes, next: found.at(-1)?.sequence ?? from, reset, ...(isCut && { isCut }) }
   }
 
   checkKey(key: string | undefined): void {

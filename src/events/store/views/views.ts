@@ -38,7 +38,13 @@ export interface ViewLimits extends BuildLimits {
   readonly sliceMicros: number
 }
 
-const defaults: ViewLimits = { snapshotEvery: 128, heldKeys: 10_000, batchEvents: 1_024, sliceMicros: 4_000 }
+const defaults: ViewLimits = {
+  snapshotEvery: 128,
+  heldKeys: 10_000,
+  batchEvents: 1_024,
+  batchBytes: 4 << 20,
+  sliceMicros: 4_000,
+}
 
 export interface ViewStatus {
   readonly name: string
@@ -89,6 +95,8 @@ export interface CorrectionsPage {
   readonly next: number
   /** The reader's number was of another build: what it has is void, and the pages from here on are everything. */
   readonly reset: boolean
+  /** Present if `maxBytes` has ended the page early. */
+  readonly isCut?: true
 }
 
 export interface EntriesOptions {
@@ -97,6 +105,8 @@ export interface EntriesOptions {
   /** Continue behind this key. */
   readonly behind?: string
   readonly limit: number
+  /** The page may end early once its answers have this size. */
+  readonly maxBytes?: number
   readonly asOf?: AsOf
 }
 
@@ -130,12 +140,18 @@ export interface Views {
    * is ready), object_not_in_prerequisite_state (the view has stopped).
    */
   get(name: string, key?: string, options?: ReadOptions): Promise<unknown>
-  /** As `get`, for several keys of a keyed view. */
-  getAll(name: string, keys: readonly string[]): Promise<unknown[]>
+  /** As `get`, for several keys of a keyed view. It may end after the record that reaches `maxBytes`. */
+  getAll(name: string, keys: readonly string[], maxBytes: number): Promise<unknown[]>
   /** Keys with answers, in the order of their UTF-8. A view of one state has the key ''. Errors as of `get`. */
   entries(name: string, options: EntriesOptions & ReadOptions): Promise<{ key: string; value: unknown }[]>
   /** As `entries`, but returns the stored key records (view-record.ts), also of keys without an answer. */
-  records(name: string, behind: string | undefined, limit: number, out: ByteWriter): Promise<PackedEntries[]>
+  records(
+    name: string,
+    behind: string | undefined,
+    limit: number,
+    maxBytes: number,
+    out: ByteWriter,
+  ): Promise<PackedEntries[]>
   /**
    * What `get` would have answered. What is erased today counts as never received. Costs a fold from the nearest
    * snapshot that nothing later has come before. Errors: those of `get`; position_unknown; raise_exception (the view's code
@@ -143,7 +159,7 @@ export interface Views {
    */
   asOf(name: string, when: AsOf, key?: string): Promise<unknown>
   /** Which answers changed after a number (0: from the beginning), and what they are now. Replayed, they are `entries`. */
-  corrections(name: string, after: number, limit: number): Promise<CorrectionsPage>
+  corrections(name: string, after: number, limit: number, maxBytes?: number): Promise<CorrectionsPage>
   /** The same as it goes on, for ever. Where a page would say `reset` there is a change of kind `rebuilt`. */
   follow(name: string, options?: { after?: number; signal?: AbortSignal }): AsyncGenerator<ViewChange>
   /** Calls back with every change of every view, once it can be read. Returns what unsubscribes. */
@@ -313,28 +329,31 @@ class StoredViews implements Views {
     return parsed(record[0]?.answer)
   }
 
-  async getAll(name: string, keys: readonly string[]): Promise<unknown[]> {
+  async getAll(name: string, keys: readonly string[], maxBytes: number): Promise<unknown[]> {
     const { space } = await this.#view(name).answering(true)
-    return space.answers(keys)
+    return space.answers(keys, maxBytes)
   }
 
-  async records(name: string, behind: string | undefined, limit: number, out: ByteWriter) {
-    return (await this.#view(name).answering(true)).space.storedRecords(behind, limit, out)
+  async records(name: string, behind: string | undefined, limit: number, maxBytes: number, out: ByteWriter) {
+    return (await this.#view(name).answering(true)).space.storedRecords(behind, limit, maxBytes, out)
   }
 
-  async entries(name: string, { from, behind, limit, asOf, wait = true }: EntriesOptions & ReadOptions) {
+  async entries(name: string, { from, behind, limit, maxBytes, asOf, wait = true }: EntriesOptions & ReadOptions) {
     const view = this.#view(name)
     const { space } = await view.answering(wait)
-    if (asOf === undefined) return space.entries({ from, behind, limit })
+    if (asOf === undefined) return space.entries({ from, behind, limit, maxBytes })
     const { builder, positions, upTo } = await this.#point(view, asOf)
     const out: { key: string; value: unknown }[] = []
-    for (let last = behind; out.length < limit;) {
-      const found = await builder.space.entries({ from, behind: last, limit })
+    let left = maxBytes ?? Number.POSITIVE_INFINITY
+    for (let last = behind; out.length < limit && left > 0;) {
+      const found = await builder.space.entries({ from, behind: last, limit, maxBytes })
       for (const { key } of found) {
         const answer = await view.guarded(() => builder.asOf(key, positions, upTo))
-        if (answer !== undefined && out.length < limit) out.push({ key, value: parsed(answer) })
+        if (answer === undefined) continue
+        out.push({ key, value: parsed(answer) })
+        if (out.length === limit || (left -= answer.length) <= 0) break
       }
-      if (found.length < limit) break
+      if (found.length === 0) break
       last = found[found.length - 1].key
     }
     return out
@@ -377,8 +396,8 @@ class StoredViews implements Views {
     return { builder, positions, upTo }
   }
 
-  async corrections(name: string, after: number, limit: number): Promise<CorrectionsPage> {
-    return (await this.#view(name).answering(true)).changed(after, limit)
+  async corrections(name: string, after: number, limit: number, maxBytes?: number): Promise<CorrectionsPage> {
+    return (await this.#view(name).answering(true)).changed(after, limit, maxBytes)
   }
 
   async *follow(name: string, { after = 0, signal }: { after?: number; signal?: AbortSignal } = {}) {

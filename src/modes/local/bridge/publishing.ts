@@ -1,8 +1,10 @@
 /** The publisher's sink for bridged tables: each net change becomes a row event for the outbox (local-commit.ts). */
+
 import { DbError } from '../../../base/index.ts'
 import { drive } from '../../../operations/apply/applier.ts'
 import type { Catalog } from '../../../sql/catalog/catalog.ts'
 import type { Column, RelationDescriptor } from '../../../sql/catalog/descriptors.ts'
+import type { StatementMemory } from '../../../sql/execute/session.ts'
 import type { Tables } from '../../../sql/execute/tables.ts'
 import type { TypeContext, Value } from '../../../sql/types/type.ts'
 import type { Transaction } from '../../../transaction/index.ts'
@@ -29,6 +31,7 @@ const decoder = new TextDecoder()
 
 export interface PublishingSession {
   readonly catalog: Catalog
+  readonly memory: StatementMemory
   readonly restored: ReadonlySet<number>
   readonly tables: Tables
   readonly types: TypeContext
@@ -42,7 +45,7 @@ export function writesBridged({ catalog }: Pick<PublishingSession, 'catalog'>, t
 /** Returns the changes to publish, and adds the stamps of deleted rows to the transaction. */
 export async function changesOf(session: PublishingSession, tx: Transaction): Promise<OutboxBatch[]> {
   const origin = (await originOf(tx)) ?? ''
-  const publisher = new Publisher(tx)
+  const publisher = new Publisher(tx, session.memory)
   try {
     const out: OutboxBatch[] = []
     for (const table of writtenTables(bridgedTables(session.catalog), tx)) {

@@ -4,6 +4,7 @@
  *
  * Not here: the protocol (members.ts), what follows from a death (replication, placement).
  */
+import { getOrInsert } from '../base/index.ts'
 import { type Io, PeriodicTask } from '../io/index.ts'
 import { type Coordinate, moved, origin, predictedMs, Unreliability } from './coordinates.ts'
 import { decodeGossip, encodeGossip } from './gossip-message.ts'
@@ -188,8 +189,7 @@ export class Membership {
 
   /** Records that a node responded in time, or timed out. */
   observe(node: NodeId, answered: boolean): void {
-    let reliability = this.#reliability.get(node)
-    if (reliability === undefined) this.#reliability.set(node, (reliability = new Unreliability()))
+    const reliability = getOrInsert(this.#reliability, node, () => new Unreliability())
     reliability.note(answered, this.#now())
   }
 

@@ -1,5 +1,5 @@
 /** A simulated S3 service. All nodes of a world share it through `s3://` locations, and it outlives them. */
-import { DbError } from '../base/index.ts'
+import { DbError, getOrInsert } from '../base/index.ts'
 import { checkObjectName, holdsBytes, type ObjectPage, type ObjectStore, pageOf, redactLocation } from '../io/index.ts'
 
 export interface ObjectRequest {
@@ -21,8 +21,7 @@ export class SimObjectService {
   /** The objects at a location, for tests to inspect or damage. */
   objects(location: string): Map<string, Uint8Array> {
     const key = redactLocation(location).replace(/\/+$/, '')
-    if (!this.#locations.has(key)) this.#locations.set(key, new Map())
-    return this.#locations.get(key)!
+    return getOrInsert(this.#locations, key, () => new Map())
   }
 }
 

@@ -1,6 +1,6 @@
 /** The layout of a quorum table, from its options and primary key. */
 
-import { DbError } from '../../base/index.ts'
+import { DbError, getOrInsert } from '../../base/index.ts'
 import type { QuorumNode, Ring } from '../../replication/quorum/index.ts'
 import type { RelationDescriptor } from '../../sql/catalog/descriptors.ts'
 import { optionOf, replicationOf, type TableKind } from '../../sql/catalog/table-traits.ts'
@@ -57,9 +57,7 @@ const tables = new WeakMap<RelationDescriptor, QuorumTable>()
 
 /** Throws invalid_parameter_value if the options do not fit the primary key. */
 export function quorumTable(descriptor: RelationDescriptor): QuorumTable {
-  let table = tables.get(descriptor)
-  if (table === undefined) tables.set(descriptor, (table = describe(descriptor)))
-  return table
+  return getOrInsert(tables, descriptor, () => describe(descriptor))
 }
 
 function describe(descriptor: RelationDescriptor): QuorumTable {

@@ -1,5 +1,6 @@
 /** Recognizes the UPDATE that fills empty columns. Each peer may run it, so it must not supersede other peers' writes. */
 
+import { getOrInsert } from '../../base/index.ts'
 import { ExpiringWriter } from '../../models/ttl/expiring-writer.ts'
 import { expiryColumn } from '../../models/ttl/expiry.ts'
 import { someChild } from '../../sql/bind/scope.ts'
@@ -90,8 +91,10 @@ const recording = (Base: typeof RowWriter) =>
     #record({ session }: Execution): void {
       const { assignments } = streamSession(session)
       const { oid } = this.options.access.descriptor
-      if (!assignments.has(oid)) assignments.set(oid, { all: new Set(), backfilled: new Set() })
-      const { all, backfilled } = assignments.get(oid)!
+      const { all, backfilled } = getOrInsert(assignments, oid, () => ({
+        all: new Set<number>(),
+        backfilled: new Set<number>(),
+      }))
       for (const column of this.#columns) {
         all.add(column)
         if (this.#isBackfill) backfilled.add(column)

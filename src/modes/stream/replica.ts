@@ -1,6 +1,6 @@
 /** The stream tables of a peer with their progress. Every change to both is one batch, committed atomically. */
 
-import { DbError, Mutex } from '../../base/index.ts'
+import { DbError, getOrInsert, Mutex } from '../../base/index.ts'
 import { hasRowTtl } from '../../models/ttl/expiry.ts'
 import { Applier, applierSession } from '../../operations/apply/applier.ts'
 import {
@@ -127,12 +127,11 @@ export class Replica implements BatchHost {
   }
 
   applier(databaseOid: number): Applier {
-    let applier = this.#appliers.get(databaseOid)
-    if (applier === undefined) {
-      applier = new Applier(applierSession(this.database, databaseOid, superuser), hidesRows)
-      this.#appliers.set(databaseOid, applier)
-    }
-    return applier
+    return getOrInsert(
+      this.#appliers,
+      databaseOid,
+      () => new Applier(applierSession(this.database, databaseOid, superuser), hidesRows),
+    )
   }
 
   table(name: string): StreamTable | undefined {

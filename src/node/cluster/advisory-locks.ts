@@ -101,8 +101,7 @@ export class AdvisoryLocks {
   async lock(session: number, key: string, mode: number, wait: boolean, signal: AbortSignal): Promise<boolean> {
     const lock = { session, key, mode }
     const name = nameOf(lock)
-    let held = this.#wanted.get(name)
-    if (held === undefined) this.#wanted.set(name, (held = { lock, count: 0, pending: 0, leader: 0, renewedMicros: 0 }))
+    const held = getOrInsert(this.#wanted, name, () => ({ lock, count: 0, pending: 0, leader: 0, renewedMicros: 0 }))
     const withdraw = () => this.#letGo(held)
     signal.addEventListener('abort', withdraw)
     held.pending++

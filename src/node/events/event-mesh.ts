@@ -9,7 +9,7 @@
  *
  * Not here: the exchange (events/store/sync.ts), stores outside of the cluster (event-links.ts).
  */
-import { DbError, type ErrorCode } from '../../base/index.ts'
+import { DbError, type ErrorCode, getOrInsert } from '../../base/index.ts'
 import { serviceEvents } from '../../cluster/index.ts'
 import { ByteReader, ByteWriter } from '../../encoding/index.ts'
 import type { EngineMaps } from '../../events/store/engine-map.ts'
@@ -200,8 +200,7 @@ export class EventMesh {
   #meetAll(name: string, store: SyncStore, meetings: Map<number, Meeting>): void {
     if (this.#stopped) return
     for (const node of this.#opened.host.peers()) {
-      let meeting = meetings.get(node)
-      if (meeting === undefined) meetings.set(node, (meeting = { running: false, due: false }))
+      const meeting = getOrInsert(meetings, node, () => ({ running: false, due: false }))
       meeting.due = true
       if (!meeting.running) this.#inBackground(() => this.#meet(name, store, node, meeting))
     }

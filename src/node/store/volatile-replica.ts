@@ -3,7 +3,7 @@
  *
  * Not here: durability, of which there is none.
  */
-import { microtask } from '../../base/index.ts'
+import { getOrInsert, microtask } from '../../base/index.ts'
 import type { Parts } from '../../replication/index.ts'
 import { ApplyQueue, type Replica, type StateMachine } from '../../replication/index.ts'
 
@@ -32,8 +32,7 @@ export class VolatileReplica implements Replica {
   }
 
   async addPart(part: Uint8Array, transactionId: number): Promise<void> {
-    if (!this.#parts.has(transactionId)) this.#parts.set(transactionId, [])
-    this.#parts.get(transactionId)!.push(part)
+    getOrInsert(this.#parts, transactionId, () => []).push(part)
   }
 
   readParts(transactionId: number): Parts {

@@ -4,7 +4,7 @@
  *   change feed ─► ChangeRouter ─► LiveQuery ─► RunQueue ─► Rounds ─► notification ─► the client fetches edits
  *                       ▲────── watches ◄── reads ──┘
  */
-import { DbError, type MemoryAccount } from '../../base/index.ts'
+import { DbError, getOrInsert, type MemoryAccount } from '../../base/index.ts'
 import type { ColumnBound } from '../../sql/catalog/system-schema.ts'
 import { registerSetCode } from '../../sql/functions/registry.ts'
 import type { CallContext, CommandContext, WorkerContext } from '../../sql/session/contexts.ts'
@@ -45,8 +45,7 @@ export class LiveQueries implements DatabaseService, SubscriberHost {
   }
 
   usageOf(role: number): RoleUsage {
-    if (!this.#usage.has(role)) this.#usage.set(role, { queries: 0, bytes: 0 })
-    return this.#usage.get(role)!
+    return getOrInsert(this.#usage, role, () => ({ queries: 0, bytes: 0 }))
   }
 
   subscriberOf(session: WorkerContext): Subscriber {

@@ -2,7 +2,7 @@
  * Runs a subscriber's queries in copies of its session. A lane takes the statements in turn and runs one query at a time. When
  * that query waits or is slow, the lane continues in another session.
  */
-import { knobs, probe, WAIT } from '../../base/index.ts'
+import { getOrInsert, knobs, probe, WAIT } from '../../base/index.ts'
 import type { Clock } from '../../io/index.ts'
 import type { Writing } from '../../sql/execute/modify/row-writer.ts'
 import type { SessionImage } from '../../sql/ports/session-image.ts'
@@ -104,8 +104,7 @@ export class RunQueue {
   }
 
   add(name: LaneName, query: Runnable): void {
-    if (!this.#lanes.has(name)) this.#lanes.set(name, new Lane(name, this.#client.clock))
-    const lane = this.#lanes.get(name)!
+    const lane = getOrInsert(this.#lanes, name, () => new Lane(name, this.#client.clock))
     lane.queued.set(query.statement, (lane.queued.get(query.statement) ?? new Set<Runnable>()).add(query))
     this.#staff(lane)
   }

@@ -1,5 +1,5 @@
 /** Turns a run's read set into watches: the hash keys by which a changed row finds its queries, and the test that follows. */
-import { knobs, probe, type Timestamp } from '../../base/index.ts'
+import { getOrInsert, knobs, probe, type Timestamp } from '../../base/index.ts'
 import {
   accepts,
   isKnown,
@@ -133,8 +133,7 @@ function merged(guards: readonly Guard[]): readonly Guard[] {
   const byOperands = new Map<string, { operands: readonly Operand[]; keys: Set<Key> }>()
   for (const { operands, keys } of guards) {
     const id = idOf(operands)
-    if (!byOperands.has(id)) byOperands.set(id, { operands, keys: new Set() })
-    const union = byOperands.get(id)!.keys
+    const union = getOrInsert(byOperands, id, () => ({ operands, keys: new Set<Key>() })).keys
     for (const key of keys) union.add(key)
     if (union.size <= knobs.maxLiveReadKeys) continue
     probe('liveReadsWidened')

@@ -6,7 +6,7 @@
  * A node takes each block from its own identifier ranges. The salt is drawn once, and keeps new ids apart from those in a
  * dump of another database. The store also records the highest block, so that a restore from a backup starts above it.
  */
-import { DbError } from '../../base/index.ts'
+import { DbError, getOrInsert } from '../../base/index.ts'
 import { suspendFor } from '../../sql/execute/awaited.ts'
 import { highestIdBlock, idSalt, sequenceKey } from '../../sql/execute/sequences.ts'
 import type { NodeAccess, Waiting } from '../../sql/session/contexts.ts'
@@ -72,8 +72,7 @@ const sources = new WeakMap<Database, GlobalIds>()
 
 function latticeId(session: Waiting & NodeAccess): number {
   const { database } = session
-  if (!sources.has(database)) sources.set(database, new GlobalIds(database))
-  const ids = sources.get(database)!
+  const ids = getOrInsert(sources, database, () => new GlobalIds(database))
   return ids.next() ?? suspendFor(session.running!, latticeId, () => ids.take())
 }
 

@@ -2,7 +2,7 @@
  * Coordinates reads: merges the records of as many replicas as the level needs, and repairs those that were stale before
  * it returns, so that a later quorum read cannot see an older value.
  */
-import { sameBytes, successor } from '../../base/index.ts'
+import { getOrInsert, sameBytes, successor } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { ByteReader, type ByteWriter } from '../../encoding/index.ts'
 import { compareKeys } from '../../storage/index.ts'
@@ -207,9 +207,7 @@ class Repairs {
       const node = this.#nodes[i]
       if (records[i] === merged || sameBytes(records[i], merged) || !this.#ring.of(rangeOf(key)).nodes.includes(node))
         continue
-      const entries = this.stale.get(node) ?? []
-      entries.push({ key, record: merged })
-      this.stale.set(node, entries)
+      getOrInsert(this.stale, node, () => []).push({ key, record: merged })
     }
     return merged
   }

@@ -1,5 +1,5 @@
 /** This node's replicas of all quorum tables: their records, rings, seals and floors. */
-import { DbError, getU32, maxTimestamp, ROW, sameBytes, WAIT } from '../../base/index.ts'
+import { DbError, getOrInsert, getU32, maxTimestamp, ROW, sameBytes, WAIT } from '../../base/index.ts'
 import type { NodeId } from '../../cluster/index.ts'
 import { ByteWriter, copyOf } from '../../encoding/index.ts'
 import type { Io } from '../../io/index.ts'
@@ -211,8 +211,7 @@ export class QuorumReplica implements LocalStore {
   #summarize({ key, before, after }: Change): void {
     this.changes++
     const id = tableOf(key)
-    let table = this.tables.get(id)
-    if (table === undefined) this.tables.set(id, (table = new TableSummary(replicasOf(key), id, true)))
+    const table = getOrInsert(this.tables, id, () => new TableSummary(replicasOf(key), id, true))
     table.remove(decodeRecord(before))
     table.add(rangeOf(key), decodeRecord(after))
   }

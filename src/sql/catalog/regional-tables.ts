@@ -1,4 +1,5 @@
 /** Regional tables, whose rows are placed in named regions, and reference tables, which several regions read locally. */
+import { getOrInsert } from '../../base/index.ts'
 import type { Catalog } from './catalog.ts'
 import { CatalogMemo } from './catalog-memo.ts'
 import type { RelationDescriptor } from './descriptors.ts'
@@ -16,8 +17,7 @@ export const isReferenceTable = (table: RelationDescriptor): boolean => hasOptio
 /** Whether the table, a table above it or one of its partitions names regions. */
 export function isRegional(catalog: Catalog, table: RelationDescriptor): boolean {
   if (table.partitionOf === undefined && table.partitioning === undefined) return namesRegions(table)
-  let tables = known.get(catalog)
-  if (tables === undefined) known.set(catalog, (tables = new Map()))
+  const tables = getOrInsert(known, catalog, () => new Map())
   if (!tables.has(table.oid)) {
     const isPlaced = (leaf: RelationDescriptor): boolean => [leaf, ...ancestorsOf(catalog, leaf)].some(namesRegions)
     tables.set(table.oid, leavesOf(catalog, table).some(isPlaced))

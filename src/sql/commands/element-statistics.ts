@@ -4,7 +4,7 @@
  * Documents are too wide for ANALYZE's reservoir, so they are counted during the scan. The nth row is taken with probability
  * k / n, and weighs n / k (Horvitz and Thompson, 1952). Lossy counting (Manku and Motwani, 2002) bounds the memory.
  */
-import { knobs, probe, type Steps, type Timestamp, YIELD } from '../../base/index.ts'
+import { getOrInsert, knobs, probe, type Steps, type Timestamp, YIELD } from '../../base/index.ts'
 import { copyOf, hasOutOfLine } from '../../encoding/index.ts'
 import { type EntryBatch, slabOf } from '../../storage/index.ts'
 import type { ElementStatistics } from '../catalog/descriptors.ts'
@@ -39,8 +39,7 @@ class ElementCounts {
   add(value: Value, weight: number): void {
     const counts = this.#counts
     for (const element of new Set(this.#elements(value).map((text) => text.slice(0, maxElementLength)))) {
-      let count = counts.get(element)
-      if (count === undefined) counts.set(element, (count = { rows: 0, weight: 0 }))
+      const count = getOrInsert(counts, element, () => ({ rows: 0, weight: 0 }))
       count.rows++
       count.weight += weight
     }

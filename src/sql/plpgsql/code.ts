@@ -1,6 +1,6 @@
 /** A routine's parsed text, with its plans, the types of its variables and its generated code. */
 import type { RangeVar, SelectStmt } from '@pgsql/types'
-import { DbError } from '../../base/index.ts'
+import { DbError, getOrInsert } from '../../base/index.ts'
 import type { BindContext } from '../bind/context.ts'
 import { lookUpRelation } from '../bind/from.ts'
 import { bindSelectNode } from '../bind/select.ts'
@@ -46,9 +46,7 @@ export class Code {
   }
 
   regionOf(loop: object): Region {
-    let region = this.#loops.get(loop)
-    if (region === undefined) this.#loops.set(loop, (region = new Region()))
-    return region
+    return getOrInsert(this.#loops, loop, () => new Region())
   }
 
   typeOf(
@@ -60,12 +58,7 @@ export class Code {
   ): DeclaredType {
     if (this.#catalog !== catalog) this.#types.clear()
     this.#catalog = catalog
-    let known = this.#types.get(declared)
-    if (known === undefined) {
-      known = resolveType(declared.type, queries.context(''), frame, f)
-      this.#types.set(declared, known)
-    }
-    return known
+    return getOrInsert(this.#types, declared, () => resolveType(declared.type, queries.context(''), frame, f))
   }
 }
 

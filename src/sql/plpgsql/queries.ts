@@ -5,7 +5,7 @@
  * Not here: variables (frame.ts), what PL/pgSQL does with the rows (interpreter.ts).
  */
 
-import { DbError, END, knobs, probe, requireMemory, type Step } from '../../base/index.ts'
+import { DbError, END, getOrInsert, knobs, probe, requireMemory, type Step } from '../../base/index.ts'
 import { outputsOf } from '../bind/call-statement.ts'
 import { tryCoerce } from '../bind/coerce.ts'
 import { calledProcedure, type RowField, rowFields } from '../bind/collation.ts'
@@ -150,12 +150,7 @@ function read(text: string, expression?: string, element?: string): Place {
 }
 
 function placeIn(places: Map<string, Place>, text: string): Place {
-  let place = places.get(text)
-  if (place === undefined) {
-    place = read(text)
-    places.set(text, place)
-  }
-  return place
+  return getOrInsert(places, text, () => read(text))
 }
 
 /** How errors tell of the SQL that runs. */
@@ -194,11 +189,8 @@ export class Queries {
 
   #placeOf(text: string, written: string, element: string | undefined): Place {
     const { expressions } = this.#places
-    let places = expressions.get(this.#frame.scope)
-    if (places === undefined) expressions.set(this.#frame.scope, (places = new Map()))
-    let place = places.get(written)
-    if (place === undefined) places.set(written, (place = read(`SELECT ${text}`, written, element)))
-    return place
+    const places = getOrInsert(expressions, this.#frame.scope, () => new Map())
+    return getOrInsert(places, written, () => read(`SELECT ${text}`, written, element))
   }
 
   /** Plans an expression, if need be. See `expression`. */

@@ -3,7 +3,7 @@
  * nothing that another one has planned (docs/decisions/execution.md). It keeps those that it calls often or that refer to it.
  */
 
-import { knobs, probe } from '../../base/index.ts'
+import { getOrInsert, knobs, probe } from '../../base/index.ts'
 import type { FunctionDescriptor } from '../catalog/descriptors.ts'
 import { requireNoEscapes } from '../parse/backslashes.ts'
 import { parseBlock } from '../parse/plpgsql/parser.ts'
@@ -86,8 +86,7 @@ export class RoutineCache {
   }
 
   #useOf(f: FunctionDescriptor, table: number, key: number): RoutineUse {
-    let uses = this.#uses.get(f)
-    if (uses === undefined) this.#uses.set(f, (uses = new Map()))
+    const uses = getOrInsert(this.#uses, f, () => new Map())
     let routine = uses.get(key)
     if (routine !== undefined) return routine
     for (const [oid, { table: other, own }] of uses) {

@@ -162,7 +162,7 @@ export function* makeOrigin(
   }
   yield* waited(() => tx.lockRow(originKey, forUpdate))
   if ((yield* waited(() => tx.getLatest(originKey))) === ROW) return
-  const text = [...io.random.bytes(8)].map((b) => b.toString(16).padStart(2, '0')).join('')
+  const text = io.random.bytes(8).toHex()
   const bytes = encoder.encode(text)
   tx.put(originKey, bytes, 0, bytes.length)
 }

@@ -1,5 +1,5 @@
 /** What the cluster-wide views share: gathering within a statement, predicate pushdown, and privilege checks. */
-import { DbError } from '../../../base/index.ts'
+import { DbError, getOrInsert } from '../../../base/index.ts'
 import { readsAllStats } from '../../../sql/catalog/privileges.ts'
 import type { ColumnBound } from '../../../sql/catalog/system-schema.ts'
 import { suspendFor } from '../../../sql/execute/awaited.ts'
@@ -40,8 +40,7 @@ export function collect<Request, Response>(
   const key = request === null && nodes === undefined ? '' : JSON.stringify([request, nodes])
   if (!x.shared.has(asked)) x.shared.set(asked, new Map())
   const gathering: Map<string, { responses?: Gathered<Response>['responses'] }> = x.shared.get(asked)
-  if (!gathering.has(key)) gathering.set(key, {})
-  const site = gathering.get(key)!
+  const site = getOrInsert(gathering, key, () => ({}))
   if (site.responses !== undefined) return site.responses
   const wanted = (node: number): boolean => nodes?.includes(node) ?? true
   const { responses, missing } = suspendFor(x, site, () => gather(session.database, asked, request, wanted))

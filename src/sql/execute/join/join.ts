@@ -125,9 +125,6 @@ export abstract class Join extends Operator {
   protected nullRight(x: Execution): void {
     for (const r of this.rightRegisters) x.r[r] = null
   }
-  protected nullLeft(x: Execution): void {
-    for (const r of this.leftKept) x.r[r] = null
-  }
 }
 
 export interface JoinKey {

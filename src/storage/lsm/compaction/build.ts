@@ -12,31 +12,15 @@ export interface SegmentInput {
   readonly format: TableFormat
 }
 
-function addWriteSet(builder: TableBuilder, writeSet: Uint8Array, timestamp: Timestamp, pause: Pause): void {
+export function segmentJob({ writeSet, format }: SegmentInput, pause: Pause): Uint8Array {
+  const builder = new TableBuilder(noFile, format)
   const view = new DataView(writeSet.buffer, writeSet.byteOffset, writeSet.length)
   for (const set = new WriteSetReader(writeSet); set.next();) {
     const info = (set.keyEnd - set.keyStart) | (set.valueStart < 0 ? deletionBit : 0)
-    builder.add(writeSet, view, set.keyStart, set.at, info, timestamp)
+    builder.add(writeSet, view, set.keyStart, set.at, info, 0)
     if (set.left % 1024 === 0) pause()
   }
-}
-
-export function segmentJob({ writeSet, format }: SegmentInput, pause: Pause): Uint8Array {
-  const builder = new TableBuilder(noFile, format)
-  addWriteSet(builder, writeSet, 0, pause)
   return encodeSegment(builder.finishSegment())
-}
-
-export interface TableInput extends Pick<JoinInput, 'room' | 'file' | 'timestamp'> {
-  /** With ascending keys. */
-  readonly writeSets: readonly Uint8Array[]
-  readonly format: TableFormat
-}
-
-export function tableJob({ writeSets, format, room, file, timestamp }: TableInput, pause: Pause): TableImage {
-  const builder = new TableBuilder(file, format, Buffer.from(room))
-  for (const writeSet of writeSets) addWriteSet(builder, writeSet, timestamp, pause)
-  return builder.finish()
 }
 
 export interface JoinInput {
@@ -65,4 +49,3 @@ export const buildSegment: CpuJob<SegmentInput, Uint8Array> = {
   run: segmentJob,
 }
 export const joinSegments: CpuJob<JoinInput, TableImage> = { module: import.meta.url, name: 'joinJob', run: joinJob }
-export const buildTable: CpuJob<TableInput, TableImage> = { module: import.meta.url, name: 'tableJob', run: tableJob }

@@ -167,6 +167,8 @@ export const serviceKnobs = {
   localPageRows: threshold(1_000, 2),
   /** Size at which a node ends a page of events, or a step of a view. */
   eventPageBytes: threshold(4 << 20, 1024),
+  /** The states that a step of a view reads, and those that the view keeps in memory. A memory limit lowers it. */
+  viewStateBytes: threshold(64 << 20, 1024),
   /** Size at which a page of a local table ends early. */
   localPageBytes: threshold(4 << 20, 128),
   /** Rows that a stream applier merges before it writes them. */

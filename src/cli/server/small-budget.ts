@@ -34,10 +34,11 @@ const buffers = [
   'scanResponseBytes',
 ] as const
 
-/** Returns the knobs that the smallest budgets lower. */
+/** Returns the knobs that a budget lowers. */
 export function smallBuffers({ isExplicit, total }: MemoryBudget): Partial<Knobs> {
-  if (!isExplicit || total >= tinyBudgetBytes) return {}
-  return Object.fromEntries(buffers.map((name) => [name, knobs[name] / 4]))
+  if (!isExplicit) return {}
+  const lowered = total < tinyBudgetBytes ? buffers.map((name) => [name, knobs[name] / 4]) : []
+  return { ...Object.fromEntries(lowered), viewStateBytes: Math.min(knobs.viewStateBytes, Math.floor(total / 256)) }
 }
 
 /**

@@ -201,7 +201,11 @@ export class NodeEventDatabases implements EventDatabases {
       stores: [store],
       clock,
       tasks: io.scheduler.paced('event views'),
-      limits: { sliceMicros: knobs.contendedSliceMicros, batchBytes: knobs.eventPageBytes },
+      limits: {
+        sliceMicros: knobs.contendedSliceMicros,
+        batchBytes: knobs.eventPageBytes,
+        stateBytes: knobs.viewStateBytes,
+      },
     })
     this.#views.set(name, views)
     const links = new EventLinks(store, { web, tasks, random, guest: io.guest }, log, this.#options.syncPeers)

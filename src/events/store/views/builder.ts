@@ -25,8 +25,10 @@ export interface BuildLimits {
   readonly heldKeys: number
   /** Events of one step; fewer when they are long. */
   readonly batchEvents: number
-  /** The size of one step's events, of the states that it reads, and of the held states. */
+  /** The size of one step's events. */
   readonly batchBytes: number
+  /** The size of the states that one step reads, and of the held ones. Above it, steps get shorter and slower. */
+  readonly stateBytes: number
 }
 
 /** Events of one step when they come late: all of them cost one fold from the first one's place on. */
@@ -148,7 +150,7 @@ export class Builder {
   /** Folds, writes, and only then believes it. */
   async #done(received: readonly { item: Item; redacted: boolean }[], progress: Progress): Promise<AnswerChange[]> {
     const { tip, sequence } = this.#progress
-    const { batchBytes } = this.#limits
+    const { batchBytes, stateBytes } = this.#limits
     const batch = new Batch(
       this.#place,
       progress.stores.map((s) => s.position),
@@ -156,7 +158,7 @@ export class Builder {
       sequence,
     )
     await batch.take(received)
-    await batch.fold((key) => this.#held.get(key), this.#limit > 1 ? batchBytes : undefined)
+    await batch.fold((key) => this.#held.get(key), this.#limit > 1 ? stateBytes : undefined)
     const last = received.reduce((mark, { item }) => (item.mark > mark ? item.mark : mark), tip)
     const next = { ...progress, tip: last, sequence: batch.sequence }
     batch.changes.push({ key: progressKey(this.space.build), value: encodeText(next) })
@@ -169,7 +171,7 @@ export class Builder {
       this.#heldBytes += held.record.state.length
     }
     for (const [key, held] of this.#held) {
-      if (this.#held.size <= (this.#heldBytes > batchBytes ? 1 : this.#limits.heldKeys)) break
+      if (this.#held.size <= (this.#heldBytes > stateBytes ? 1 : this.#limits.heldKeys)) break
       this.#forget(key, held)
     }
     const bytes = received.reduce((sum, { item }) => sum + item.event.bytes.length, 0)

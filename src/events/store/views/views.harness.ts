@@ -182,7 +182,7 @@ export class ViewsRun {
         for (let i = this.#pace.below(4); i > 0; i--) await undefined
       },
     }
-    const limits = { snapshotEvery: 3, heldKeys: 2, batchEvents: 6, batchBytes: 600, sliceMicros: 4000 }
+    const limits = { snapshotEvery: 3, heldKeys: 2, batchEvents: 6, stateBytes: 600, sliceMicros: 4000 }
     this.#views = await openViews({ map: this.#map, stores: this.#stores, clock, tasks, limits })
     this.#heard.clear()
     this.#views.subscribe((changes) => this.#hear(changes))

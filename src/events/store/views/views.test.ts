@@ -555,3 +555,25 @@ test('what cannot be is refused, with what to do', async () => {
     (e: DbError) => e.code === 'duplicate_object',
   )
 })
+
+test('a step is shortened until its states fit, and a single state may be larger', async () => {
+  const [store, map] = [await openStore('orders', new HandClock(), 'views'), memoryMap()]
+  const get = map.get.bind(map)
+  const sizes: number[] = []
+  map.get = async (keys, maxBytes = Number.POSITIVE_INFINITY) => {
+    let bytes = 0
+    const found = (await get(keys)).filter((value) => bytes < maxBytes && (bytes += value?.length ?? 0) >= 0)
+    sizes.push(found.filter(Boolean).length)
+    return found
+  }
+  const views = await viewsOver([store], map, { stateBytes: 100 })
+  await views.add(perCustomer)
+  const customers = Array.from({ length: 20 }, (_, i) => `c${i}`)
+  for (const cents of [1, 2]) {
+    await store.append(customers.map((customer) => json({ customer, cents })))
+    await views.settled('per-customer')
+  }
+  assert.equal(Math.max(...sizes), 1)
+  for (const customer of customers)
+    assert.deepEqual(await views.get('per-customer', customer), { orders: 2, cents: [1, 2] })
+})

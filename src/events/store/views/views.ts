@@ -43,6 +43,7 @@ const defaults: ViewLimits = {
   heldKeys: 10_000,
   batchEvents: 1_024,
   batchBytes: 4 << 20,
+  stateBytes: 64 << 20,
   sliceMicros: 4_000,
 }
 

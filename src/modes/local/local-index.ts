@@ -160,7 +160,12 @@ export class LocalIndex {
     if (merging) {
       const page = await views.corrections(rowsViewName, after, knobs.localPageRows, knobs.localPageBytes)
       const rows = page.changes.map(({ key, new: value }) => ({ key, row: living(key, value)[0]?.row }))
-      return { rows, next: page.next, reset: page.reset, hasMore: page.isCut ?? rows.length === knobs.localPageRows }
+      return {
+        rows,
+        next: page.next,
+        reset: page.reset,
+        hasMore: page.isTruncated ?? rows.length === knobs.localPageRows,
+      }
     }
     const end = store.position
     const { events, next } = await store.changes(after, knobs.localPageRows)

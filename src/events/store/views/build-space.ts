@@ -103,7 +103,7 @@ export class BuildSpace {
     after: number,
     limit: number,
     maxBytes?: number,
-  ): Promise<{ found: { sequence: number; key: string; record: KeyRecord }[]; isCut: boolean }> {
+  ): Promise<{ found: { sequence: number; key: string; record: KeyRecord }[]; isTruncated: boolean }> {
     const { to } = keys.kindRange(this.build, 'f')
     const feed = await this.map.scan({ from: keys.feedKey(this.build, after + 1), to, limit })
     const names = feed.map((e) => decodeText<string>(e.value))
@@ -113,7 +113,7 @@ export class BuildSpace {
       key: names[i],
       record: record!,
     }))
-    return { found, isCut: found.length < feed.length }
+    return { found, isTruncated: found.length < feed.length }
   }
 
   /** Snapshots of a key behind a mark, up to the end, at most `limit`. */

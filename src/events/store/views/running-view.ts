@@ -387,7 +387,7 @@ export class RunningView {
   async #changed(space: BuildSpace, after: number, limit: number, maxBytes?: number): Promise<CorrectionsPage> {
     const reset = after > 0 && Math.floor(after / 2 ** 32) !== space.build
     const from = reset || after === 0 ? space.build * 2 ** 32 : after
-    const { found, isCut } = await space.changed(from, limit, maxBytes)
+    const { found, isTruncated } = await space.changed(from, limit, maxBytes)
     const changes = found.map(({ sequence, key, record }): ViewChange => {
       const kind = !reset && after > 0 && record.corrected > after ? 'correction' : 'advance'
       const { answer, before, changedAt } = record
@@ -395,7 +395,7 @@ export class RunningView {
       const old = kind === 'correction' ? value(before) : undefined
       return { view: this.name, key, sequence, kind, old, new: value(answer), positions }
     })
-    return { changes, next: found.at(-1)?.sequence ?? from, reset, ...(isCut && { isCut }) }
+    return { changes, next: found.at(-1)?.sequence ?? from, reset, ...(isTruncated && { isTruncated }) }
   }
 
   checkKey(key: string | undefined): void {

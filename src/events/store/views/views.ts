@@ -97,7 +97,7 @@ export interface CorrectionsPage {
   /** The reader's number was of another build: what it has is void, and the pages from here on are everything. */
   readonly reset: boolean
   /** Present if `maxBytes` has ended the page early. */
-  readonly isCut?: true
+  readonly isTruncated?: true
 }
 
 export interface EntriesOptions {

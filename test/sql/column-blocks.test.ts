@@ -9,7 +9,7 @@ import { storageSpan } from '../../src/sql/execute/tables.ts'
 import type { EntryBatch, LsmEngine } from '../../src/storage/index.ts'
 import { BlockCache } from '../../src/storage/lsm/sstable/block-cache.ts'
 import { TableFile } from '../../src/storage/lsm/sstable/table-file.ts'
-import { startOurs } from '../clients/server.ts'
+import { startMember, startOurs } from '../clients/server.ts'
 import { samples } from './differential/extremes.ts'
 
 async function start(t: TestContext, threads = 1) {
@@ -265,4 +265,19 @@ test('LIKE, ranges and joins give the same rows over stored columns as over comp
     )
     assert.deepEqual(await sql(stored), await sql(expected), condition)
   }
+})
+
+test("a grant on a system table does not make a node's own records rows of that table", async (t) => {
+  setKnobs({ minColumnarEntries: 2, maxColumnarRowBytes: 1e6 })
+  const member = await startMember()
+  const client = new pg.Client(member.url)
+  await client.connect()
+  t.after(async () => {
+    await client.end()
+    await member.close()
+    setKnobs()
+  })
+  await client.query('create role ann; grant select (rolname) on pg_authid to ann; create table t as select 1 n')
+  await client.query('checkpoint')
+  assert.deepEqual((await client.query('table t')).rows, [{ n: 1 }])
 })

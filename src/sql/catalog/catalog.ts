@@ -60,6 +60,8 @@ function identity(kind: Kind, oid: number, sub: number): Identity {
 
 const isAny: Test = () => true
 const isSystem: Test = (d) => d.oid < firstUserOid
+/** The tests of `relationsWhere`, each restricted to users' relations. */
+const userTests = new WeakMap<Test, Test>()
 const isNondeterministic: Test = (d) => d.kind === 'collation' && d.nondeterministic === true
 
 /** Row and array types come and go with tables, and matter only to the statements that name the table. */
@@ -247,7 +249,7 @@ export class Catalog {
   }
   /** Copies of system relations, stored for the access lists that GRANT and REVOKE gave them. Not among `relations`. */
   systemGrants(): readonly RelationDescriptor[] {
-    return this.relationsWhere(isSystem)
+    return this.#tables.relation.where(isSystem) as readonly RelationDescriptor[]
   }
   builtinAcls(): DatabaseDescriptor['builtinAcls'] {
     return this.database(this.databaseOid)?.builtinAcls
@@ -256,9 +258,10 @@ export class Catalog {
   withGrants(relation: RelationDescriptor): RelationDescriptor {
     return isSystem(relation) ? (this.relation(relation.oid) ?? relation) : relation
   }
-  /** The test becomes a partial index, so it must be a constant of its module. */
+  /** Filters `relations`. The test becomes a partial index, so it must be a constant of its module. */
   relationsWhere(test: (r: RelationDescriptor) => boolean): readonly RelationDescriptor[] {
-    return this.#tables.relation.where(test as Test) as readonly RelationDescriptor[]
+    const isListed = getOrInsert(userTests, test as Test, () => (d) => !isSystem(d) && (test as Test)(d))
+    return this.#tables.relation.where(isListed) as readonly RelationDescriptor[]
   }
   types(): Iterable<TypeDescriptor> {
     return this.#tables.type.values() as Iterable<TypeDescriptor>

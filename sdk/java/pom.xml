@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>latticedb</groupId>
   <artifactId>latticedb</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <description>LatticeDB client: node discovery, load balancing and safe retries over JDBC and HikariCP</description>
   <licenses>
     <license>

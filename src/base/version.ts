@@ -1,2 +1,2 @@
 /** The release, as package.json says it. */
-export const version = '0.3.0'
+export const version = '0.4.0'

@@ -27,7 +27,7 @@ const pythonPackage = [
 const target = ['--target-dir', join(out, 'rust')]
 const cargoBuild = ['cargo', 'build', '--examples', ...target]
 const goBuild = ['go', 'build', '-buildvcs=false', '-o', `${out}/go/`, './...']
-const jars = ['latticedb-0.3.0.jar', 'dependency/*'].map((path) => join(root, 'sdk/java/target', path)).join(delimiter)
+const jars = ['latticedb-0.4.0.jar', 'dependency/*'].map((path) => join(root, 'sdk/java/target', path)).join(delimiter)
 const source = (language: string, program: string, file: string) =>
   join(root, 'sdk', language, program === 'scenario' ? 'scenario' : 'examples', file)
 

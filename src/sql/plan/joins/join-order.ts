@@ -111,7 +111,8 @@ export function joinInOrder(
     })
     return plans.sort((a, b) => a.cost - b.cost)[0]
   }
-  const sorted = relsOf(order.scope, order.keys[0].expr)
+  // The first item is read before the others have a row, so it must have every key.
+  const sorted = new Set(order.keys.flatMap(({ expr }) => [...relsOf(order.scope, expr)]))
   const first = items.findIndex((item) => subset(sorted, item.rels) && subset(item.needs, outer))
   if (first < 0) return undefined
   const item = items[first]

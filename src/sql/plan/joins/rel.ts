@@ -10,7 +10,7 @@ import { forEachChild, forEachQueryExpr, forEachSubquery, someChild } from '../.
 import { hasKeys } from '../../catalog/stored-constants.ts'
 import { operatorByOid } from '../../functions/registry.ts'
 import type { Expr, Query } from '../../query.ts'
-import type { PlanScope } from '../scope.ts'
+import type { PlanScope, Source } from '../scope.ts'
 
 /** A leaf of the join problem. */
 export class Rel {
@@ -75,17 +75,17 @@ export function readsAround(scope: PlanScope, expr: Expr): boolean {
 
 /** Calls `read` for each column read: with its leaf, or undefined where it is none of a join problem. */
 function forEachRead(scope: PlanScope, expr: Expr, read: (rel: Rel | undefined) => void): void {
-  // A computed column may be mentioned twice at each level.
-  const seen = new Map<PlanScope, Set<number>>()
+  // A computed column may be mentioned twice at each level. Several sources may have one scope (`PlanScope.borrow`).
+  const seen = new Map<Source, Set<number>>()
   const visit = (s: PlanScope, e: Expr, depth: number): void => {
     if (e.kind === 'var') {
       if (e.up < depth) return
       const owner = s.outer(e.up - depth)
       const source = owner.sources[e.entry]
       if (source?.kind === 'inlined') {
-        const columns = seen.get(source.scope) ?? new Set()
+        const columns = getOrInsert(seen, source, () => new Set())
         if (columns.has(e.column)) return
-        seen.set(source.scope, columns.add(e.column))
+        columns.add(e.column)
         if (e.column > 0) visit(source.scope, source.exprs[e.column - 1], 0)
         else for (const x of source.exprs) visit(source.scope, x, 0)
         return

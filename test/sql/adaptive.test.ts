@@ -55,6 +55,16 @@ test('a nested loop far beyond its estimate switches to a hash join', async () =
   )
 })
 
+test('a nested loop that scans its inner table again switches after a few scans', async () => {
+  const [loop] = (
+    await planOf(`select count(*) from sale s join sale u on u.id = s.z
+      join part p on p.name = 'red ' || u.b and (p.a < 400 or p.b > 5)
+      where s.x - s.y = 0 and s.y - s.x = 0 and s.z - s.id = 0 and u.x - u.y = 0 and u.y - u.x = 0 and random() < 2`)
+  ).Plans
+  assert.match(loop['Switched to Hash Join'], /^after [1-4] rows$/)
+  assert.equal(loop['Actual Rows'], 9000)
+})
+
 test('counted rows correct the cached plan', async () => {
   const underestimates = async () =>
     (await db.query<any>('select sum(underestimates)::int as n from lattice_estimate_errors')).rows[0].n

@@ -96,7 +96,7 @@ export const plannerKnobs = {
   minBulkInsertRows: threshold(1000, 2, 0),
   /** Lifetime of a plan that depends on the placement of partitions. */
   distributedPlanMicros: threshold(10_000_000, 1_000),
-  /** Outer rows before a nested loop may switch to a hash join. */
+  /** Outer rows before a nested loop of index lookups may switch to a hash join. */
   minJoinSwitchRows: threshold(256, 1),
   /** Multiple of the loop's estimated cost before that switch, unless hashing was estimated to cost less. */
   joinSwitchFactor: threshold(2, 0),

@@ -276,8 +276,9 @@ function switchLimits({ builder, left, inner, whole }: Lookup): Pick<HashFallbac
   const hashing = whole!.cost + hashingCost(whole!)
   // A loop that was expected to cost about as much goes on for a while, since it may be near its end.
   const budget = Math.max(hashing, knobs.joinSwitchFactor * Math.min(hashing, left.rows * inner.cost))
+  const fewest = isRescan(inner, whole) ? 1 : knobs.minJoinSwitchRows
   return {
-    threshold: Math.ceil(Math.max(knobs.minJoinSwitchRows, budget / inner.cost)),
+    threshold: Math.ceil(Math.max(fewest, budget / inner.cost)),
     work: Math.max(knobs.minJoinSwitchRows * lookupCost, budget),
   }
 }

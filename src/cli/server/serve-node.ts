@@ -1,5 +1,5 @@
 /** Runs one node as the whole of this process. */
-import { flushCompileCache } from 'node:module'
+import nodeModule from 'node:module'
 import { parseKnobs, setKnobs } from '../../base/index.ts'
 import type { NodeIo } from '../../io/node/index.ts'
 import {
@@ -42,8 +42,8 @@ export async function serveNode(config: NodeConfig, { io, stop, onReady, ...opti
     prepare: initialization(io, config.init),
   })
   onReady?.(node)
-  // Node would keep a copy of each module's compiled code until it exits.
-  flushCompileCache()
+  // Node would keep a copy of each module's compiled code until it exits. Deno lacks the function.
+  nodeModule.flushCompileCache?.()
   collectWhenIdle()
   await stop
   await node.stop()

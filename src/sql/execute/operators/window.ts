@@ -223,7 +223,8 @@ export class WindowOperator extends SortedInput {
     const { results, batch } = leaving
     const calls = this.#calls
     const frames = this.#frames!
-    while (leaving.row < batch.count && leaving.bytes < knobs.maxBatchValueBytes) {
+    // A row that was interrupted is finished at any size, since a batch without rows would end the partition.
+    while (leaving.row < batch.count && (leaving.call > 0 || leaving.bytes < knobs.maxBatchValueBytes)) {
       const i = leaving.row
       if (this.#at + i === frames.limit) {
         frames.first = frames.limit

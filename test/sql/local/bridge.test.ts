@@ -19,7 +19,10 @@ before(async () => {
 after(() => one.close())
 
 async function changes(db: TestDatabase, name: string): Promise<any[]> {
-  const { events } = await (await db.store(name)).store.changes(0, 10_000)
+  const { store } = await db.store(name)
+  const events = []
+  for (let page = await store.changes(0, 10_000); page.events.length > 0; page = await store.changes(page.next, 10_000))
+    events.push(...page.events)
   return events.filter((e) => !e.redacted).map((e) => ({ id: e.key, ...JSON.parse(new TextDecoder().decode(e.value)) }))
 }
 

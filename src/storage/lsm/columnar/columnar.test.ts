@@ -17,6 +17,7 @@ import { deletionBit, type Run, sameKeyBit } from '../run.ts'
 import { BlockBuilder, blockEntries } from '../sstable/block.ts'
 import { openDecoded, openForScan } from '../sstable/open-block.ts'
 import { encodeColumns } from './column-encoder.ts'
+import { maxBlockRows } from './column-format.ts'
 import { decodeNumbers, encodeNumbers, maxColumnarEntries, numberCodecs } from './number-codec.ts'
 
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) })
@@ -229,6 +230,16 @@ test('a column block gives back the same bytes and values, whatever its NULLs, k
     }),
     { numRuns: 400 },
   )
+})
+
+test('a full block keeps its last string and its last key', () => {
+  const kinds: StoredKind[] = ['timestamp', 'bytes']
+  const entries = Array.from({ length: maxBlockRows }, (_, i) => ({
+    tail: Buffer.from(`${i}`),
+    mark: 0,
+    row: [Buffer.from(`value ${i}`)],
+  }))
+  for (const isTimeSeries of [false, true]) byColumn(blockOf(kinds, entries), kinds, isTimeSeries)
 })
 
 test('values take the fewest bytes that address them by position', () => {

@@ -5,7 +5,7 @@
  */
 import type { ByteWriter } from '../../../encoding/index.ts'
 
-/** The most values of a stream. */
+/** The most entries of a block. The stream of their strings' bounds has one more value. */
 export const maxColumnarEntries = 4096
 
 /** The values of `delta` and `deltaOfDelta` are their orders. */
@@ -19,7 +19,7 @@ const maxRange = 2 ** 49
 const maxPackedBits = 25
 const sampleEntries = 512
 
-const integers = new Float64Array(maxColumnarEntries)
+const integers = new Float64Array(maxColumnarEntries + 1)
 const cell = new DataView(new ArrayBuffer(8))
 
 /** @param single the values are float4, so a decimal needs to match only after rounding to it */

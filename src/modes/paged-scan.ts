@@ -75,7 +75,7 @@ export abstract class PagedScan<Options extends PagedScanOptions> extends Operat
       if (step !== ROW) return step
       const all = this.takeRows(x, batchRows(x, this.rowGoal, this.#read), this.#arena)
       this.#read += all.count
-      this.batch = tests === undefined ? all : filter(x, all, tests)
+      this.batch = tests === undefined ? all : filter(x, all, tests, all.arena)
       this.rejected += all.count - this.batch.count
       if (this.batch.count > 0) return ROW
     }

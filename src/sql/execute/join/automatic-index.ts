@@ -167,10 +167,9 @@ export class AutomaticIndex extends Operator {
         break
       }
       if (step !== ROW) return step
-      const keys = evaluateAll(x, all.batch!, had)
       table.add(
-        all.batch!.slice(0, keys[0].count),
-        keys,
+        all.batch!,
+        evaluateAll(x, all.batch!, had),
         had.map((key) => key.type),
       )
       const bytes = table.size - this.#bytes

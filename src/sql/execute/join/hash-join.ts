@@ -4,6 +4,7 @@
  *
  * Not here: a table that outgrows its memory (join-partitions.ts).
  */
+
 import { END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
 import type { Type } from '../../types/type.ts'
@@ -12,6 +13,7 @@ import type { Condition } from '../operators/basic.ts'
 import { Arena } from '../vector/arena.ts'
 import { BareBatch, type Batch, Selection } from '../vector/batch.ts'
 import { JoinedBatch } from '../vector/column-store.ts'
+import { DeferredError } from '../vector/deferred-error.ts'
 import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import { isPlain } from '../vector/term.ts'
@@ -50,6 +52,7 @@ export class HashJoin extends Join {
   peeks = false
   readonly #options: HashJoinOptions
   readonly #arena = new Arena()
+  readonly #leftFailure = new DeferredError()
   /** The registers that are read above. */
   #needed: ReadonlySet<number> = new Set()
   #left!: Side
@@ -174,8 +177,7 @@ export class HashJoin extends Join {
       const step = reader.nextBatch(x)
       if (step === END) break
       if (step !== ROW) return step
-      const vectors = evaluateAll(x, reader.batch!, keys)
-      table.add(reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count), vectors, types)
+      table.add(reader.batch!, evaluateAll(x, reader.batch!, keys), types)
       x.session.work += 4 * workOf.vectorRow * reader.batch!.count
       this.rightRows = table.rows.count
       this.#count(x)
@@ -249,7 +251,7 @@ export class HashJoin extends Join {
     const left = isWhole ? this.#probed! : new Selection(this.#probed!, rows, count, arena)
     const joined =
       this.type === 'semi' || this.type === 'anti' ? left : new JoinedBatch(left, this.#table!.rows, matches, arena)
-    this.batch = tests === undefined ? joined : filter(x, joined, tests)
+    this.batch = tests === undefined ? joined : filter(x, joined, tests, arena)
     this.rows += this.batch.count
     return this.batch.count > 0 ? ROW : END
   }
@@ -276,6 +278,7 @@ export class HashJoin extends Join {
     const { reader, keys, types } = this.#left
     this.#probed = this.#loader = undefined
     this.#at = 0
+    this.#leftFailure.raise()
     const step = this.#hasPeeked ? ROW : reader.nextBatch(x)
     this.#hasPeeked = false
     if (step === END) {
@@ -283,7 +286,7 @@ export class HashJoin extends Join {
       this.#phase = 'unmatched'
     }
     if (step !== ROW) return step
-    const vectors = evaluateAll(x, reader.batch!, keys)
+    const vectors = evaluateAll(x, reader.batch!, keys, this.#leftFailure)
     const all = reader.batch!.slice(0, vectors[0]?.count ?? reader.batch!.count)
     this.leftRows += all.count
     x.session.work += all.count * workOf.vectorRow
@@ -422,6 +425,7 @@ export class HashJoin extends Join {
   }
   #release(x: Execution): void {
     this.#arena.release()
+    this.#leftFailure.clear()
     this.#output?.start()
     this.#table?.keys.release()
     this.batch = this.#table = this.#marks = this.#probed = this.#matches = this.#loader = undefined

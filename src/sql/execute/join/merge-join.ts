@@ -222,7 +222,7 @@ export class MergeJoin extends Join {
     const joined = isPadded
       ? new PairBatch(own, source, rightRegisters, matches)
       : new JoinedBatch(own, { registers: rightRegisters, columns }, matches, arena)
-    this.batch = tests === undefined ? joined : filter(x, joined, tests)
+    this.batch = tests === undefined ? joined : filter(x, joined, tests, arena)
     this.#returned += this.batch.count
     return this.batch.count > 0 ? ROW : END
   }

@@ -98,7 +98,7 @@ export class PairMatcher implements Matcher {
       const pairs = this.#pair(this.#left!.slice(this.#at, this.#at + this.#shared), right.batch!)
       this.#pairs += pairs.count
       x.session.work += pairs.count * workOf.vectorRow
-      this.batch = loop.condition === undefined ? pairs : filter(x, pairs, loop.condition.tests!)
+      this.batch = loop.condition === undefined ? pairs : filter(x, pairs, loop.condition.tests!, arena)
       if (this.batch.count > 0) return ROW
     }
   }

@@ -1,4 +1,5 @@
 /** The simple operators: one row, filter, projection, limit, values, append. */
+
 import { DbError, END, knobs, ROW, type Step, YIELD } from '../../../base/index.ts'
 import type { Prefetcher } from '../../../transaction/index.ts'
 import type { Value } from '../../types/type.ts'
@@ -7,6 +8,7 @@ import { allOf } from '../journal.ts'
 import { lookaheadFor } from '../lookahead.ts'
 import { Concatenation } from '../prefetch.ts'
 import type { Batch } from '../vector/batch.ts'
+import { DeferredError } from '../vector/deferred-error.ts'
 import { evaluateAll, filter, RowLoader } from '../vector/evaluate.ts'
 import { RowCursor } from '../vector/rows.ts'
 import type { Expression } from '../vector/term.ts'
@@ -73,6 +75,7 @@ export class Filter extends OneInput {
   #held = false
   #needed: ReadonlySet<number> | undefined
   #rows: RowCursor | undefined
+  readonly #failure = new DeferredError()
 
   constructor(input: Operator, condition: Condition) {
     super(lookaheadFor(input, [condition.eval]))
@@ -84,6 +87,7 @@ export class Filter extends OneInput {
   }
   override open(x: Execution): void {
     this.#held = false
+    this.#failure.clear()
     this.#rows?.start()
     super.open(x)
   }
@@ -97,9 +101,10 @@ export class Filter extends OneInput {
   }
   override nextBatch(x: Execution): Step {
     for (const { input } = this; ;) {
+      this.#failure.raise()
       const step = input.nextBatch(x)
       if (step !== ROW) return step
-      this.batch = filter(x, input.batch!, this.condition.tests!)
+      this.batch = filter(x, input.batch!, this.condition.tests!, this.#failure)
       this.rejected += input.batch!.count - this.batch.count
       if (this.batch.count > 0) return ROW
     }
@@ -173,6 +178,7 @@ export class Project extends OneInput {
   #rest: Batch | undefined
   #returned = 0
   #read: ReadonlySet<number> | undefined
+  readonly #failure = new DeferredError()
 
   constructor(input: Operator, computations: readonly Computation[]) {
     super(
@@ -202,6 +208,7 @@ export class Project extends OneInput {
     this.#at = -1
     this.#returned = 0
     this.#rest = undefined
+    this.#failure.clear()
     super.open(x)
   }
   override close(x: Execution): void {
@@ -212,11 +219,12 @@ export class Project extends OneInput {
     return this.isVectorized && this.input.hasBatches
   }
   override nextBatch(x: Execution): Step {
+    this.#failure.raise()
     const step = this.#rest === undefined ? this.input.nextBatch(x) : ROW
     if (step !== ROW) return step
     const all = this.#rest ?? this.input.batch!
     const batch = all.slice(0, Math.min(all.count, Math.max(1, this.rowGoal, this.#returned)))
-    const vectors = evaluateAll(x, batch, this.computations)
+    const vectors = evaluateAll(x, batch, this.computations, this.#failure)
     const count = vectors[0]?.count ?? batch.count
     this.#returned += count
     this.#rest = count === batch.count && count < all.count ? all.slice(count, all.count) : undefined
@@ -224,6 +232,7 @@ export class Project extends OneInput {
     return ROW
   }
   next(x: Execution): Step {
+    this.#failure.raise()
     const rest = this.#rest
     if (rest !== undefined) {
       const registers = [...this.input.produced()].filter((register) => this.#read!.has(register))

@@ -6,6 +6,7 @@
  *
  * Not here: the functions' states (window-calls.ts), frames' bounds (window-frame.ts), where rows are kept (row-store.ts).
  */
+
 import { END, knobs, ROW, type Step, WAIT, YIELD } from '../../../base/index.ts'
 import { boolOid } from '../../types/oids.ts'
 import type { Type, Value } from '../../types/type.ts'
@@ -13,6 +14,7 @@ import { valueBytes } from '../../types/value-bytes.ts'
 import type { Execution, NodeDescription, Operator } from '../execution.ts'
 import { Arena, ascending } from '../vector/arena.ts'
 import type { Batch } from '../vector/batch.ts'
+import { DeferredError } from '../vector/deferred-error.ts'
 import { evaluateAll } from '../vector/evaluate.ts'
 import { batchRows } from '../vector/rows.ts'
 import { type Expression, registerExpression } from '../vector/term.ts'
@@ -54,6 +56,7 @@ export class WindowOperator extends SortedInput {
   readonly options: WindowOptions
   readonly #outputs: readonly number[]
   readonly #arena = new Arena()
+  readonly #inputFailure = new DeferredError()
   #registers: number[] = []
   /** The kept columns. */
   #columns: readonly Expression[] = []
@@ -148,11 +151,12 @@ export class WindowOperator extends SortedInput {
   #fill(x: Execution): Step {
     if (this.#inputEnded) return END
     if (this.#arrived === undefined) {
+      this.#inputFailure.raise()
       const step = this.reader.nextBatch(x)
       this.#inputEnded = step === END
       if (step !== ROW) return step
       const batch = this.reader.batch!
-      const vectors = evaluateAll(x, batch, this.#columns)
+      const vectors = evaluateAll(x, batch, this.#columns, this.#inputFailure)
       const count = vectors[0]?.count ?? batch.count
       this.#arrived = { vectors, equal: this.equalKeys(batch), count, arena: batch.arena, from: 0 }
     }
@@ -256,6 +260,7 @@ export class WindowOperator extends SortedInput {
   #reset(x: Execution): void {
     this.#dropPartitions(x)
     this.#arena.release()
+    this.#inputFailure.clear()
     this.#arrived = this.#leaving = undefined
     this.#inputEnded = false
     this.#returned = 0

@@ -67,7 +67,7 @@ export class ScanFilter {
       if (narrowed === undefined) tests = [...range.tests, ...tests]
       else stored = narrowed
     }
-    let batch = stored.count === 0 || tests.length === 0 ? stored : filter(x, stored, tests)
+    let batch = stored.count === 0 || tests.length === 0 ? stored : filter(x, stored, tests, all.arena)
     if (this.later.length === 0)
       for (const runtime of this.runtimeFilters) if (batch.count > 0) batch = runtime.keep(batch)
     this.rejected += all.count - batch.count

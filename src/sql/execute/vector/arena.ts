@@ -1,6 +1,8 @@
 /** The arrays of one batch and of the vectors computed from it. They return to the thread's pool when the next batch begins. */
-import { DbError, knobs } from '../../../base/index.ts'
+
+import { knobs } from '../../../base/index.ts'
 import { batchCapacity } from '../../../transaction/index.ts'
+import { DeferredError } from './deferred-error.ts'
 
 const freeNumbers: Float64Array[] = []
 const freeIntegers: Int32Array[] = []
@@ -13,9 +15,8 @@ export const ascending = zeros.map((_, i) => i)
 export const fractions = new Float64Array(256).map((_, i) => i + 1.25)
 export const noNulls = new Uint8Array(batchCapacity)
 
-export class Arena {
-  /** The error of the row after the batch's last one. It is raised only if the consumer asks for more rows. */
-  #failure: DbError | undefined = undefined
+/** Only the operator that advances an arena may defer an error in it. */
+export class Arena extends DeferredError {
   readonly #numbers: Float64Array[] = []
   readonly #integers: Int32Array[] = []
   readonly #flags: Uint8Array[] = []
@@ -39,21 +40,18 @@ export class Arena {
     return array
   }
 
-  /** Keeps a row's error for later. Throws one that concerns the transaction or the node, such as a conflict or a cancellation. */
-  defer(error: unknown): void {
-    if (!(error instanceof DbError) || /^(08|25|40|5[3578]|72|XX)/.test(error.sqlstate)) throw error
-    this.#failure = error
-  }
-
   /** Starts the next batch. Throws the error that ended the last one. */
   advance(): void {
-    const failure = this.#failure
-    this.release()
-    if (failure !== undefined) throw failure
+    this.#recycle()
+    this.raise()
   }
 
   release(): void {
-    this.#failure = undefined
+    this.#recycle()
+    this.clear()
+  }
+
+  #recycle(): void {
     recycle(this.#numbers, freeNumbers)
     recycle(this.#integers, freeIntegers)
     recycle(this.#flags, freeFlags)

@@ -3,12 +3,14 @@
  *
  * The order of errors stays that of rows: when an operation fails, the batch is computed again row by row, by the closures.
  */
+
 import { DbError } from '../../../base/index.ts'
 import type { SqlArray } from '../../types/container/array.ts'
 import type { Eval, Execution } from '../execution.ts'
 import { type Arena, noNulls } from './arena.ts'
 import type { Batch } from './batch.ts'
 import { call, forRows, maskOf, withResult } from './calls.ts'
+import type { DeferredError } from './deferred-error.ts'
 import { kernelOf } from './kernels.ts'
 import { KeySet } from './key-set.ts'
 import { type Expression, isPlain, type Shape, type Term } from './term.ts'
@@ -40,8 +42,8 @@ export class RowLoader {
   }
 }
 
-/** Returns the rows that pass all tests. At an error, returns those before it and leaves the error in the arena. */
-export function filter(x: Execution, batch: Batch, tests: readonly Expression[]): Batch {
+/** Returns the rows that pass all tests. At an error, returns those before it and defers the error. */
+export function filter(x: Execution, batch: Batch, tests: readonly Expression[], failure: DeferredError): Batch {
   if (batch.count > 1)
     try {
       let rest = batch
@@ -57,7 +59,7 @@ export function filter(x: Execution, batch: Batch, tests: readonly Expression[])
     for (let i = 0; i < batch.count; i++)
       if (tests.every((test, k) => test.eval(loaders[k].load(x, i)) === true)) rows[count++] = i
   } catch (error) {
-    batch.arena.defer(error)
+    failure.defer(error)
   }
   return batch.select(rows, count)
 }
@@ -77,8 +79,13 @@ export function filterIfReady(x: Execution, batch: Batch, tests: readonly Expres
   }
 }
 
-/** Returns a vector for each expression. At an error they end before its row, and the error is left in the arena. */
-export function evaluateAll(x: Execution, batch: Batch, expressions: readonly Expression[]): Vector[] {
+/** Returns a vector for each expression. With a `failure`, they end before the row of an error, which is deferred. */
+export function evaluateAll(
+  x: Execution,
+  batch: Batch,
+  expressions: readonly Expression[],
+  failure?: DeferredError,
+): Vector[] {
   try {
     return expressions.map((expression) => evaluate(x, batch, expression))
   } catch (error) {
@@ -91,8 +98,8 @@ export function evaluateAll(x: Execution, batch: Batch, expressions: readonly Ex
     for (; i < batch.count; i++)
       for (let k = 0; k < columns.length; k++) columns[k][i] = expressions[k].eval(loaders[k].load(x, i))
   } catch (error) {
-    if (i === 0) throw error
-    batch.arena.defer(error)
+    if (i === 0 || failure === undefined) throw error
+    failure.defer(error)
   }
   return columns.map((values) => valueVector(values.slice(0, i)))
 }

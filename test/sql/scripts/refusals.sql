@@ -218,6 +218,8 @@ alter table p add constraint k check (n > 0); create table p9 (n int constraint 
 
 create unique index ready on p (n); alter table p add unique using index ready
 
+create index loose on p (n); alter table p add unique using index loose
+
 create function same() returns trigger language plpgsql as 'begin return new; end'
 
 create trigger g before update on p for each row execute function same(); create trigger g before update on p1 for each row execute function same()

@@ -268,11 +268,6 @@ export function adoptable(session: DdlContext, relation: RelationDescriptor, nod
   const indexName: string = node.indexname
   const refused = (code: ConstructorParameters<typeof DbError>[0], message: string, detail?: string) =>
     errorAt(contextOf(session, session.latestStatement.text), node.location, new DbError(code, message, { detail }))
-  if (relation.partitioning !== undefined)
-    throw new DbError(
-      'feature_not_supported',
-      'ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables',
-    )
   const index = session.catalog.relationNamed(relation.schema, indexName)
   if (index?.index === undefined) throw refused('undefined_object', `index "${indexName}" does not exist`)
   const { index: info } = index
@@ -289,6 +284,11 @@ export function adoptable(session: DdlContext, relation: RelationDescriptor, nod
   if (info.predicate !== undefined) throw wrong(`"${indexName}" is a partial index`)
   const odd = info.columns.findIndex((c) => c.descending || c.nullsFirst)
   if (odd >= 0) throw wrong(`index "${indexName}" column number ${odd + 1} does not have default sorting behavior`)
+  if (relation.partitioning !== undefined)
+    throw new DbError(
+      'feature_not_supported',
+      'ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables',
+    )
   return index
 }
 

@@ -65,7 +65,10 @@ test('a nested loop that scans its inner table again switches after a few scans'
   assert.equal(loop['Actual Rows'], 9000)
 })
 
-test('counted rows correct the cached plan', async () => {
+test('counted rows correct the cached plan', async (t) => {
+  // With an earlier switch to hashing, one run of the first plan would cost less than planning again.
+  await db.query('set lattice.adaptive_join_rows = 256')
+  t.after(() => db.query('reset lattice.adaptive_join_rows'))
   const underestimates = async () =>
     (await db.query<any>('select sum(underestimates)::int as n from lattice_estimate_errors')).rows[0].n
   const run = async () => assert.deepEqual((await db.query(`${misjudged} and id > $1`, [0])).rows, [{ count: 10_000 }])

@@ -23,6 +23,8 @@ export function setPersistence(session: DdlContext, table: RelationDescriptor, p
   const [from, to] = persistence === 'p' ? ['unlogged', 'logged'] : ['logged', 'unlogged']
   if (other !== undefined)
     throw refused(`could not change table "${table.name}" to ${to} because it references ${from} table "${other.name}"`)
+  // PostgreSQL 15 accepts the command for a partitioned table, and changes nothing.
+  if (table.partitioning !== undefined) return
   requireNoHolders(session, table)
   saved(session, { ...table, persistence })
 }

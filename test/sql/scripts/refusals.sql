@@ -220,6 +220,8 @@ create unique index ready on p (n); alter table p add unique using index ready
 
 create index loose on p (n); alter table p add unique using index loose
 
+alter table p set unlogged; select relpersistence from pg_class where relname = 'p'
+
 create function same() returns trigger language plpgsql as 'begin return new; end'
 
 create trigger g before update on p for each row execute function same(); create trigger g before update on p1 for each row execute function same()

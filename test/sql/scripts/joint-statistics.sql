@@ -1,4 +1,4 @@
-create table addr (city text, zip int, state text, n int, j json); insert into addr select 'c' || i / 10, i, 's' || i / 100, i % 7 from generate_series(0, 999) i;
+create table addr (city text, zip int, state text, n int, j json) with (autovacuum_enabled = false); insert into addr select 'c' || i / 10, i, 's' || i / 100, i % 7 from generate_series(0, 999) i;
 
 create statistics addr_all on city, zip, state from addr;
 
@@ -86,7 +86,7 @@ set role someone; create statistics nope on city, zip from addr2;
 
 reset role; drop schema other cascade; drop table addr2, addr3; drop role someone;
 
-create table odds (a int, b text, c bool); insert into odds select case when i % 5 > 0 then i % 5 end, case when i % 5 < 3 then 'low' end, i % 5 = 4 from generate_series(1, 50) i; insert into odds values (1, 'high', null), (2, 'low', true); create statistics o on a, b, c from odds; analyze odds; select n_distinct, dependencies, most_common_freqs[1] from (select * from pg_stats_ext) s;
+create table odds (a int, b text, c bool) with (autovacuum_enabled = false); insert into odds select case when i % 5 > 0 then i % 5 end, case when i % 5 < 3 then 'low' end, i % 5 = 4 from generate_series(1, 50) i; insert into odds values (1, 'high', null), (2, 'low', true); create statistics o on a, b, c from odds; analyze odds; select n_distinct, dependencies, most_common_freqs[1] from (select * from pg_stats_ext) s;
 
 select values, nulls, round(frequency::numeric, 6), round(base_frequency::numeric, 6) from pg_statistic_ext_data, pg_mcv_list_items(stxdmcv) order by frequency desc, values::text;
 

@@ -168,7 +168,7 @@ select id from tv2
 
 reset role
 
-select count(*) from information_schema.tables where table_schema = 'ring'
+analyze common; select count(*) from information_schema.tables where table_schema = 'ring'
 
 set role more_b
 
@@ -272,7 +272,7 @@ create function quiet() returns text language plpgsql as $$ begin perform set_co
 
 select current_user = session_user
 
-drop owned by more_a, more_c, more_d cascade; drop function switching(), quiet(); drop role more_a, more_c, more_d
+drop owned by more_a, more_c, more_d cascade; drop function if exists switching(), quiet(); drop role more_a, more_c, more_d
 
 create role more_keeper; create schema kept authorization more_keeper; set role more_keeper; create function kept.key(int) returns int language plpgsql immutable as $$ begin raise notice 'key by %', current_user; return $1; end $$; create materialized view kept.seen as select 1 as a; create index on kept.seen (a) where kept.key(a) > 0; reset role
 

@@ -26,8 +26,10 @@ async function check(name: string, url: string): Promise<void> {
   if (recording) await requirePostgres(process.env.PGURL, name.startsWith('pg18-') ? 18 : 15)
   const answers = await answersTo(name, { connectionString: url })
   const file = join(import.meta.dirname, name.replace(/sql$/, 'out'))
-  if (recording) writeFileSync(file, `${answers.join('\n\n')}\n`)
-  else assert.deepEqual(`${answers.join('\n\n')}\n`.split('\n'), readFileSync(file, 'utf8').split('\n'))
+  const output = `${answers.join('\n\n')}\n`
+  if (recording) return writeFileSync(file, output)
+  const [actual, expected] = [output, readFileSync(file, 'utf8')].map((text) => text.split('\n\n'))
+  for (let i = 0; i < Math.max(actual.length, expected.length); i++) assert.equal(actual[i], expected[i])
 }
 
 // Threads take a second to start.

@@ -48,7 +48,7 @@ export interface Machine {
   isCrowded(): boolean
   /** Reports this thread's garbage collections and late timers to the scheduler's `stalls`. Returns a function that stops it. */
   watchStalls(io: Io): () => void
-  /** Calls back before each chunk that this thread's sockets receive. Returns a function that stops it, once. */
+  /** Calls back before this thread handles input from a socket, a file or a CPU worker. Returns a function that stops it, once. */
   watchInput(callback: () => void): () => void
   /** Also keeps the log in files of a locked data directory. Returns a function that closes them. */
   storeLog(directory: string, seal: LineSeal | undefined): () => void

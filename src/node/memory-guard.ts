@@ -73,7 +73,7 @@ export class MemoryGuard implements ResidentGuard {
     if (this.#database.memory.isScarce && this.#longStatements().length > 1) this.#failLargest(this.#leastHeap)
   }
 
-  /** Work that I/O completions drive allocates without a turn of the scheduler, and so do worker threads. */
+  /** Worker threads allocate while this thread has neither a turn nor input. */
   #watch(resident: number, now: number): void {
     if (resident > this.#lastResident) this.#grewAt = now
     this.#lastResident = resident

@@ -264,7 +264,7 @@ class StartingNode {
     this.#unwatchStalls = io.machine.watchStalls(io)
     const { check } = new MemoryGuard(database)
     io.scheduler.onTurn = check
-    // Replication allocates without a turn of the scheduler.
+    // Replication and large commits allocate without a turn of the scheduler.
     if (database.memory.guard !== undefined) this.#unwatchInput = io.machine.watchInput(check)
     if (this.#config.threads !== undefined || supervision !== undefined) return
     this.#pg!.spreader = this.#threads = ElasticThreads.start(database, opened.store as TransactionStore & StoreState)

@@ -111,3 +111,12 @@ test('the smallest node compacts values that expand a hundredfold', onLinux, asy
   assert.deepEqual((await db.query('select sum(length(v))::int from t')).rows, [{ sum: 115_200_060 }])
   assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
 })
+
+test('CREATE TABLE AS waits for its temporary file, so large values do not pile up', onLinux, async (t) => {
+  const { db, peakMiB } = await serve(t, 256)
+  const { rowCount } = await db.query(
+    'create table t as select n, repeat(md5(n::text), 60000) v from generate_series(1, 200) n',
+  )
+  assert.equal(rowCount, 200)
+  assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
+})

@@ -42,6 +42,22 @@ test('a later reading of another clock in this thread is not earlier', () => {
   assert.equal(inversions, 0)
 })
 
+test('an input watcher runs before the result of a file operation or a worker is handled', async () => {
+  const file = await io.disk.open(join(home, 'watched'), { create: true })
+  let calls = 0
+  const stop = io.machine.watchInput(() => calls++)
+  await file.write(new Uint8Array(8), 0, 8, 0)
+  assert.equal(calls, 1)
+  await file.read(new Uint8Array(8), 0, 8, 0)
+  assert.equal(calls, 2)
+  await io.tasks.cpu(sum, { shared: new SharedArrayBuffer(8), moved: new ArrayBuffer(8) })
+  assert.equal(calls, 3)
+  stop()
+  await file.sync()
+  await file.close()
+  assert.equal(calls, 3)
+})
+
 test("files and directories are their owner's alone", { skip: process.platform === 'win32' && 'posix' }, async () => {
   const directory = join(home, 'own', 'data')
   await io.disk.makeDirectory(directory)

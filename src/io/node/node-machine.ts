@@ -4,8 +4,9 @@ import { getHeapStatistics } from 'node:v8'
 import { DbError } from '../../base/index.ts'
 import type { LineSeal, LogLine, Machine, ProcessMemory, ProcessUsage } from '../machine.ts'
 import { cgroupMemoryLimit } from './cgroup.ts'
+import { watchInput } from './input-watchers.ts'
 import type { LogHistory } from './log-history.ts'
-import { inputWatchers, traffic } from './node-network.ts'
+import { traffic } from './node-network.ts'
 import { releaseMemory } from './release-memory.ts'
 import { crowding } from './run-delay.ts'
 import { watchStalls } from './stall-watch.ts'
@@ -55,10 +56,7 @@ export class NodeMachine implements Machine {
 
   readonly watchStalls = watchStalls
 
-  watchInput(callback: () => void): () => void {
-    inputWatchers.push(callback)
-    return () => void inputWatchers.splice(inputWatchers.indexOf(callback), 1)
-  }
+  readonly watchInput = watchInput
 
   storeLog(directory: string, seal: LineSeal | undefined): () => void {
     return this.#log.store(directory, seal)

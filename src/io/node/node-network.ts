@@ -15,6 +15,7 @@ import type {
   TlsClientOptions,
   TlsServerOptions,
 } from '../ports.ts'
+import { noteInput } from './input-watchers.ts'
 import { systemError } from './system-error.ts'
 import { listenAtName } from './unix-socket.ts'
 
@@ -117,16 +118,13 @@ async function listenLocally(
 /** The payload of all sockets of this process. */
 export const traffic = { receivedBytes: 0, sentBytes: 0 }
 
-/** Called before each chunk that a socket of this thread receives. */
-export const inputWatchers: (() => void)[] = []
-
 /**
  * Node hands a chunk to `push`, which emits it and then looks, in a tick of its own, whether there is more to be read. A
  * socket that flows is being read anyway.
  */
 function pushAtOnce(this: NetSocket, chunk: Uint8Array | null): boolean {
   if (chunk !== null) traffic.receivedBytes += chunk.length
-  for (const watcher of inputWatchers) watcher()
+  noteInput()
   const flows = chunk !== null && this.readableFlowing === true && this.readableLength === 0
   return (flows && this.emit('data', chunk)) || NetSocket.prototype.push.call(this, chunk)
 }

@@ -9,6 +9,7 @@ import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { assert, DbError, type ErrorCode, isErrorCode, knobs } from '../../base/index.ts'
+import { noteInput } from './input-watchers.ts'
 import { type RealTimer, realTimeout } from './real-timers.ts'
 import { crowding } from './run-delay.ts'
 
@@ -132,6 +133,7 @@ export class WorkerPool {
     })
     const slot: Slot = { worker, job: undefined, timer: undefined }
     worker.on('message', (answer: JobAnswer) => {
+      noteInput()
       const error = answer.failure && revive(answer.failure)
       if (error !== undefined && !(error instanceof DbError)) {
         // It would remember a module that it could not load.

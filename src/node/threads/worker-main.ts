@@ -149,6 +149,7 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   if (io.machine !== undefined) {
     const { machine, scheduler } = io
     const guard = new MemoryGuard(database)
+    if (database.memory.guard !== undefined) machine.watchInput(guard.check)
     if (input.isForLongWork) scheduler.crowdedShare = 1 / 3
     else machine.watchStalls(io)
     scheduler.onTurn = () => {

@@ -11,7 +11,7 @@ import { formatType } from '../bind/type-name.ts'
 import { checkOption, ownObstacle } from '../bind/view-target.ts'
 import { collationName, defaultCollation, sameOrder } from '../catalog/collations.ts'
 import type { Column, RelationDescriptor } from '../catalog/descriptors.ts'
-import { relay } from '../execute/awaited.ts'
+import { awaited, relay } from '../execute/awaited.ts'
 import { runChecks } from '../execute/constraints/checks.ts'
 import { Execution, suspended } from '../execute/execution.ts'
 import { MovableRun } from '../execute/operators/movable.ts'
@@ -296,7 +296,8 @@ function rowsInto(session: DdlContext, table: RelationDescriptor): TableSink {
     const key = writer.keyOf(x, row)
     if (!writer.appendable) return relay(session, x, insertRow(writer, x, row, key, undefined))
     if (!writer.append(x, row, key)) writer.put(x, row, key)
-    return undefined
+    const { backlog } = x.tx.overlay
+    return backlog && awaited(session, backlog)
   }
   const write = batchSink(session, x, writer, sink)
   const batches: TableSink['batches'] =

@@ -2,6 +2,7 @@
 import * as fs from 'node:fs'
 import { promisify } from 'node:util'
 import type { File } from '../../ports.ts'
+import { noteInput } from '../input-watchers.ts'
 import { monotonicMs, realImmediate } from '../real-timers.ts'
 import { systemError } from '../system-error.ts'
 import { InlineReads, maxInlineBytes } from './inline-reads.ts'
@@ -170,6 +171,7 @@ export class NodeFile implements File {
   /** Returns whether the operation's caller may continue. */
   #ended(): boolean {
     if (--this.#inFlight === 0) this.#drained?.resolve()
+    noteInput()
     return !this.#isFrozen
   }
 }

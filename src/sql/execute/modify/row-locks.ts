@@ -41,7 +41,7 @@ export function* latestEntry(x: Execution, entry: Uint8Array, row: Uint8Array): 
   return yield* latest(x, entry, x.tx.isRemote() ? yield* newest(x, row) : 0)
 }
 
-/** Whether the writer has to WAIT for the sorters of its index changes. */
+/** Whether the writer has to WAIT for its transaction's sorters or temporary file. */
 export function isBacklogged(x: Execution): boolean {
   const { backlog } = x.tx.overlay
   if (backlog !== undefined) x.blocker = { ready: () => backlog }

@@ -36,7 +36,7 @@ import { RowRecorder } from './change-recorder.ts'
 import type { IndexWriter } from './index-writer.ts'
 import { markMoved } from './moved-rows.ts'
 import { type LargeValues, RowEncoder, type RowFormat } from './row-encoder.ts'
-import { latest, latestEntry, lock, newest } from './row-locks.ts'
+import { isBacklogged, latest, latestEntry, lock, newest } from './row-locks.ts'
 import { assignsAny, isUnconstrained, unchanged } from './write-inputs.ts'
 import type { CompiledIndex, WriterOptions } from './writer-options.ts'
 
@@ -388,11 +388,9 @@ export class RowWriter {
    * @param isGenerated the key has a new value of a sequence or a random UUID, which no other transaction is expected to write
    */
   *insert(x: Execution, values: readonly Value[], key: Uint8Array, isGenerated = false): Writing {
+    while (isBacklogged(x)) yield WAIT
     // A row id is new: nobody else can have it.
-    if (this.options.access.keyColumns.length === 0 && this.appendable) {
-      while (this.claimTail(x) === WAIT) yield WAIT
-      if (this.append(x, values, key)) return
-    }
+    if (this.options.access.keyColumns.length === 0 && this.appendable && this.append(x, values, key)) return
     let claim: Step = END
     while (isGenerated && (claim = x.tx.lockRow(key, forNoKeyUpdate, 'generated')) === WAIT) {
       x.blocker = x.tx.blocker

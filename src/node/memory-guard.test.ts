@@ -3,7 +3,16 @@ import { test } from 'node:test'
 import { MemoryGuard } from './memory-guard.ts'
 
 /** A process with a budget of 1,200 bytes, so its high mark is 1,100 and its low mark 1,000. */
-function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExplicit = true, running = 2 }) {
+function guarded({
+  other = 0,
+  live = 0,
+  garbage = 0,
+  young = 0,
+  cache = 0,
+  isExplicit = true,
+  running = 2,
+  isOpen = true,
+}) {
   const events: string[] = []
   const timers: (() => void)[] = []
   let [evicted, now] = [0, 1e6]
@@ -13,7 +22,7 @@ function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExp
     cancel: () => events.push(`${name} failed`),
   })
   const residentBytes = () => other + live + garbage + young + cache + evicted
-  const guard = new MemoryGuard({
+  const database = {
     io: {
       clock: { monotonicMicros: () => now },
       tasks: { heapBytes: 1e6, after: (_ms: number, callback: () => void) => timers.push(callback) },
@@ -32,7 +41,6 @@ function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExp
         },
       },
     },
-    store: { budget: { isExplicit, total: 1200 } },
     sessions: new Set([session('large', 300), session('small', 10)].slice(0, running)),
     memory: {
       get isScarce() {
@@ -46,7 +54,9 @@ function guarded({ other = 0, live = 0, garbage = 0, young = 0, cache = 0, isExp
       },
     },
     plans: { shrinkTo() {} },
-  })
+  }
+  const guard = new MemoryGuard(database.io, { isExplicit, total: 1200 })
+  if (isOpen) guard.attach(database)
   /** Adds garbage, and runs the timer 100 ms later. Returns whether there was one. */
   const tick = (bytes: number): boolean => {
     garbage += bytes
@@ -67,6 +77,10 @@ test('a process collects its whole heap before it reaches its budget, unless you
   assert.equal(check({ other: 710, garbage: 400 }), 'collected')
   assert.equal(check({ other: 710, garbage: 200, young: 200 }), '')
   assert.equal(check({ other: 5000, garbage: 400, isExplicit: false }), '')
+})
+
+test('a process collects garbage while it recovers its database', () => {
+  assert.equal(check({ other: 100, live: 700, garbage: 400, isOpen: false }), 'collected')
 })
 
 test('the cache gives up the bytes by which a collection misses the low mark', () => {

@@ -5,7 +5,8 @@
  *   high mark     ─ above it the guard collects garbage. If that is not enough, operators spill and large statements fail
  *   low mark      ─ the cache shrinks until a collection ends here, so that the next one is not due at once
  */
-import { knobs, probe } from '../base/index.ts'
+import { knobs, type MemoryBudget, probe } from '../base/index.ts'
+import type { Io } from '../io/index.ts'
 import type { Database } from '../sql/session/database/database.ts'
 import type { ResidentGuard } from '../sql/session/memory/node-memory.ts'
 
@@ -18,7 +19,9 @@ const retryMicros = 2_000_000
 const watchMicros = 200_000
 
 export class MemoryGuard implements ResidentGuard {
-  readonly #database: Database
+  readonly #io: Io
+  /** Undefined during recovery, when the guard can only collect garbage. */
+  #database: Database | undefined
   readonly #total: number
   readonly #headroom: number
   #checkedAt = Number.NEGATIVE_INFINITY
@@ -34,17 +37,20 @@ export class MemoryGuard implements ResidentGuard {
   #grewAt = Number.NEGATIVE_INFINITY
   #isTimerSet = false
 
-  /** The database's `io` must have a machine and threads. */
-  constructor(database: Database) {
-    const { budget } = database.store
-    this.#database = database
+  /** @param io must have a machine and threads */
+  constructor(io: Io, budget: MemoryBudget | undefined) {
+    this.#io = io
     this.#total = budget?.isExplicit ? budget.total : Number.POSITIVE_INFINITY
     this.#headroom = this.#total * knobs.memoryHeadroomShare
-    if (budget?.isExplicit) database.memory.guard = this
+  }
+
+  attach(database: Database): void {
+    this.#database = database
+    if (this.#total < Number.POSITIVE_INFINITY) database.memory.guard = this
   }
 
   readonly check = (): void => {
-    const { io } = this.#database
+    const io = this.#io
     const now = io.clock.monotonicMicros()
     if (now - this.#checkedAt < periodMicros) return
     this.#checkedAt = now
@@ -70,7 +76,7 @@ export class MemoryGuard implements ResidentGuard {
   #shrink(): void {
     const highMark = this.#total - this.#headroom
     if (this.#reclaim(0) <= highMark || this.#reclaim(0) <= highMark) return
-    if (this.#database.memory.isScarce && this.#longStatements().length > 1) this.#failLargest(this.#leastHeap)
+    if (this.#database?.memory.isScarce && this.#longStatements().length > 1) this.#failLargest(this.#leastHeap)
   }
 
   /** Worker threads allocate while this thread has neither a turn nor input. */
@@ -79,7 +85,7 @@ export class MemoryGuard implements ResidentGuard {
     this.#lastResident = resident
     if (this.#isTimerSet || resident < 0.7 * this.#total || now - this.#grewAt > watchMicros) return
     this.#isTimerSet = true
-    this.#database.io.tasks.after(periodMicros / 1000, () => {
+    this.#io.tasks.after(periodMicros / 1000, () => {
       this.#isTimerSet = false
       this.#checkedAt = Number.NEGATIVE_INFINITY
       this.check()
@@ -89,28 +95,28 @@ export class MemoryGuard implements ResidentGuard {
   makeRoom(bytes: number): boolean {
     const fits = (resident: number): boolean => resident + bytes <= this.#total - this.#headroom / 2
     // The second collection frees the blocks that the first has evicted.
-    return fits(this.#database.io.machine!.residentBytes()) || fits(this.#reclaim(bytes)) || fits(this.#reclaim(bytes))
+    return fits(this.#io.machine!.residentBytes()) || fits(this.#reclaim(bytes)) || fits(this.#reclaim(bytes))
   }
 
   /** Lets the cache grow back, slowly enough for the readings to follow. */
   #relax(resident: number): void {
-    this.#database.memory.noteExcess(Math.min(0, resident - (this.#total - 2 * this.#headroom)) / 256)
+    this.#database?.memory.noteExcess(Math.min(0, resident - (this.#total - 2 * this.#headroom)) / 256)
   }
 
   /** Frees memory for so many more bytes. Returns the resident bytes. */
   #reclaim(bytes: number): number {
-    const { io, memory } = this.#database
+    const io = this.#io
     const lowMark = this.#total - 2 * this.#headroom
     this.#leastResident = io.machine!.releaseMemory()
     if (this.#leastResident + bytes <= lowMark + this.#headroom / 2) return this.#leastResident
     this.#collect()
     const resident = (this.#leastResident = io.machine!.releaseMemory())
-    memory.noteExcess(resident + bytes - lowMark)
+    this.#database?.memory.noteExcess(resident + bytes - lowMark)
     return resident
   }
 
   #collect(): void {
-    const { io } = this.#database
+    const io = this.#io
     probe('collectionForced')
     io.threads!.collectGarbage()
     this.#collectedAt = io.clock.monotonicMicros()
@@ -119,11 +125,12 @@ export class MemoryGuard implements ResidentGuard {
   }
 
   #longStatements(): Session[] {
-    const sessions = [...this.#database.sessions.values()]
+    const sessions = [...(this.#database?.sessions.values() ?? [])]
     return sessions.filter(({ task, cancelled }) => task.usedMicros > 0 && task.isLong && cancelled === undefined)
   }
 
   #failLargest(heapBytes: number): void {
+    if (this.#database === undefined) return
     const { memory, plans } = this.#database
     plans.shrinkTo(0)
     const running = this.#longStatements()

@@ -10,7 +10,7 @@
  * Not here: signals and exit status (cli/).
  */
 
-import { DbError, version } from '../base/index.ts'
+import { DbError, type MemoryBudget, version } from '../base/index.ts'
 import type { SqlDiagnostics } from '../database/index.ts'
 import { type Io, sleep } from '../io/index.ts'
 import { backupServiceOf } from '../operations/backup/backup-service.ts'
@@ -169,7 +169,9 @@ class StartingNode {
     const listener = { ...config.http, hosts: allowedHosts(config), tls: httpTls?.current }
     this.#http = await HttpServer.start(listener, pages, this.#eventPort())
     if (httpTls !== undefined) httpTls.onChange = (changed) => this.#http!.setCertificate(changed)
-    const opened = await this.#open()
+    const budget = serverBudget(io, config.memory, this.#options.supervision?.stores)
+    const guard = this.#guardMemory(budget)
+    const opened = await this.#open(budget)
     this.#opened = opened
     this.#access.follow(opened.database)
     const listeners = [
@@ -181,7 +183,7 @@ class StartingNode {
     if (config.data !== undefined)
       this.#closeLog = io.machine?.storeLog(config.data, encryption && logSeal(encryption.keys))
     opened.database.maxConnections = config.limits.connections
-    this.#manageResources(opened)
+    this.#manageResources(opened, guard)
     registerSchedulerMetrics(metrics, io.scheduler)
     this.#events = await opened.events()
     registerNodeMetrics(metrics, opened.opened, this.#pg)
@@ -211,10 +213,9 @@ class StartingNode {
     return { reloadCertificates, pgPort, httpPort, peerPort: cluster?.peerPort, opened, stop: () => this.stop() }
   }
 
-  async #open(): Promise<OpenedDatabase> {
-    const { data, memory, engine, compaction, threads } = this.#config
+  async #open(budget: MemoryBudget): Promise<OpenedDatabase> {
+    const { data, engine, compaction, threads } = this.#config
     const { io, failpoints, open } = this.#options
-    const budget = serverBudget(io, memory, this.#options.supervision?.stores)
     const syncPeers = allowedPeers(this.#config)
     const streams = await streamOptions(this.#config)
     const standbyOf = await standbySource(io, this.#config)
@@ -258,14 +259,21 @@ class StartingNode {
     if (this.#options.warmsUpWhenIdle) this.#warmUp.runWhenIdle()
   }
 
-  #manageResources({ database, opened }: OpenedDatabase): void {
+  #guardMemory(budget: MemoryBudget): MemoryGuard | undefined {
+    const { io } = this.#options
+    if (io.machine === undefined || io.threads === undefined) return undefined
+    const guard = new MemoryGuard(io, budget)
+    // Recovery, replication and large commits allocate without a turn of the scheduler.
+    if (budget.isExplicit) this.#unwatchInput = io.machine.watchInput(guard.check)
+    return guard
+  }
+
+  #manageResources({ database, opened }: OpenedDatabase, guard: MemoryGuard | undefined): void {
     const { io, supervision } = this.#options
-    if (!(database instanceof Database) || io.machine === undefined || io.threads === undefined) return
-    this.#unwatchStalls = io.machine.watchStalls(io)
-    const { check } = new MemoryGuard(database)
-    io.scheduler.onTurn = check
-    // Replication and large commits allocate without a turn of the scheduler.
-    if (database.memory.guard !== undefined) this.#unwatchInput = io.machine.watchInput(check)
+    if (!(database instanceof Database) || guard === undefined) return
+    this.#unwatchStalls = io.machine!.watchStalls(io)
+    guard.attach(database)
+    io.scheduler.onTurn = guard.check
     if (this.#config.threads !== undefined || supervision !== undefined) return
     this.#pg!.spreader = this.#threads = ElasticThreads.start(database, opened.store as TransactionStore & StoreState)
   }

@@ -148,7 +148,8 @@ export async function main(parent: ThreadParent, input: WorkerInput): Promise<vo
   })
   if (io.machine !== undefined) {
     const { machine, scheduler } = io
-    const guard = new MemoryGuard(database)
+    const guard = new MemoryGuard(io, database.store.budget)
+    guard.attach(database)
     if (database.memory.guard !== undefined) machine.watchInput(guard.check)
     if (input.isForLongWork) scheduler.crowdedShare = 1 / 3
     else machine.watchStalls(io)

@@ -1,7 +1,7 @@
 /** The error of the row after a batch's last one. It is raised only if the consumer asks for more rows. */
 import { DbError } from '../../../base/index.ts'
 
-/** It belongs to the operator that met the error. That operator's input, such as a LIMIT, may never be asked for more. */
+/** It belongs to the operator that met the error, because a LIMIT below that operator may never ask its own input for more. */
 export class DeferredError {
   #error: DbError | undefined = undefined
 

@@ -45,7 +45,7 @@ export class Mirror {
     this.#host.sessions.handOver(tx)
   }
 
-  /** Drops it without counting a rollback, because its statement runs again. */
+  /** Drops it without counting a rollback. */
   discard(): void {
     const { tx } = this.#session.block
     this.#server = undefined
@@ -129,7 +129,8 @@ export class Mirror {
   }
 
   finish(): void {
-    if (!this.#session.closed) this.#session.block.commit()
+    // The next transaction's calls may follow at once. Nothing is lost with a commit that waits to end its span locks.
+    if (!this.#session.closed && this.#session.block.commit() === WAIT) this.discard()
   }
 
   rollback(): void {

@@ -15,6 +15,12 @@ export const canarySetup = 'create table canary (node int, at float8, primary ke
 const boundMs = 3_000
 const boundMessages = 100
 
+/** Whether `node` knows a partition that has no majority without `sick`. */
+function needsVoteOf(sick: SimNode, { opened }: SimNode): boolean {
+  const voters = [...(opened?.opened.host.replicas.values() ?? [])].map((replica) => replica.voterNodes())
+  return voters.some((ids) => ids.length <= 2 && ids.includes(sick.id))
+}
+
 export class SickHosts {
   readonly violations: Violation[] = []
   /** Set once the table of `canarySetup` exists. */
@@ -76,7 +82,8 @@ export class SickHosts {
     for (const node of waiting) void this.#write(node).then(() => waiting.delete(node))
     await Promise.all([nodes.until(() => waiting.size === 0, limitMs), nodes.sleep(this.#random.between(300, limitMs))])
     // The `merge` fault may have crashed a second node, which leaves no majority, or begins a second election.
-    if (processes.some((io) => io.dead)) waiting.clear()
+    // The `move` fault may have left a partition with two voters.
+    if (processes.some((io) => io.dead) || others.some((node) => needsVoteOf(sick, node))) waiting.clear()
     for (const { id, leaving } of waiting) {
       const message = `a write through node ${id} did not commit within ${limitMs} ms of node ${sick.id}'s fault, at ${nodes.world.nowMicros / 1000} ms`
       if (!leaving) this.violations.push({ kind: 'not-live', message, operations: [] })

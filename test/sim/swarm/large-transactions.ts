@@ -8,7 +8,7 @@ const wishes: Wishes = {
   faults: ['pause', 'isolate', 'exile', 'kill', 'slowDisk', 'stallDisk', 'transfer', 'split', 'move', 'merge'],
   largeBytes: 2_000,
   bulkBytes: 120,
-  knobs: { explicitRowLocks: 16, maxHandedOverLocks: 50, validatedLocksPerRequest: 40 },
+  knobs: { explicitRowLocks: 16, maxHandedOverLocks: 50, validatedLocksPerRequest: 40, spanLockMs: 1_000 },
 }
 
 export function runLargeTransactionSeed(options: RunOptions): Promise<RunResult> {

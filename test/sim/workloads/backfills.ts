@@ -47,10 +47,10 @@ export class Backfills implements Workload {
   async slowStep({ random }: Turn): Promise<void> {
     const bench = this.#bench
     const id = bench.value()
-    const run = async (name: string, text: string): Promise<Status> => {
+    const run = async (name: string, text: string, values = [id]): Promise<Status> => {
       await bench.nodes.sleep(random.between(100, 600))
       const node = await bench.gateway(random)
-      return (await bench.operate(`${this.name}-${name}`, node, () => node.client!.query(text, [id]))).times.status
+      return (await bench.operate(`${this.name}-${name}`, node, () => node.client!.query(text, values))).times.status
     }
     if ((await run('insert', `insert into filled select $1, generate_series(0, ${batchRows - 1})`)) !== 'ok') return
     const batch: Batch = {
@@ -62,7 +62,12 @@ export class Backfills implements Workload {
     this.#batches.push(batch)
     // The pause at the last row lets faults strike while the locks are held.
     const pause = `returning pg_sleep(case n when ${batchRows - 1} then ${random.pick([0, 0.2, 0.6])} else 0 end)`
-    batch.backfill = await run('update', `update filled set fills = fills + 1 where batch = $1 ${pause}`)
+    const update = 'update filled set fills = fills + 1 where batch ='
+    // A loop at a gateway takes a span lock.
+    const loop = `do $$ begin
+      for i in 0..${batchRows - 1} loop ${update} ${id} and n = i; end loop; perform pg_sleep(0.6);
+    end $$`
+    batch.backfill = await (id % 2 === 0 ? run('loop', loop, []) : run('update', `${update} $1 ${pause}`))
     batch.purge = await run('delete', `delete from filled where batch = $1 and edits = 0 ${random.pick(['', pause])}`)
   }
 

@@ -95,6 +95,7 @@ test('locks under a span lock outlive a lease transfer, a split and a crash of t
     await tx.commit()
     await cluster.advance('5s')
   }
+  assert.ok(probeCounts.has('spanLockLost'))
   assert.equal(await one(db, 'select sum(n)::int from t'), 900)
 })
 

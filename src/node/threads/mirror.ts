@@ -129,7 +129,7 @@ export class Mirror {
   }
 
   finish(): void {
-    // The next transaction's calls may follow at once. Nothing is lost with a commit that waits to end its span locks.
+    // A commit may wait to end span locks, but the next transaction's calls can follow at once. It has no writes to lose.
     if (!this.#session.closed && this.#session.block.commit() === WAIT) this.discard()
   }
 

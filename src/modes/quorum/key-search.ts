@@ -111,7 +111,7 @@ export function indexSpans(
   return searches
     .flatMap((one) => boundedSpan(x, prefix, codec, 0, one) ?? [])
     .map(({ start, end }) => ({
-      start: start.subarray(0, limit),
+      start: start.length > limit ? start.subarray(0, limit) : start,
       end: end.length > limit ? prefixEnd(end.subarray(0, limit))! : end,
     }))
 }

@@ -26,6 +26,7 @@ import {
   shardPart,
   tableSpan,
 } from '../../replication/quorum/index.ts'
+import { decodeLatin1 } from '../../sql/types/string/code-points.ts'
 import { slabOf } from '../../storage/index.ts'
 import { PlainRow, type Row } from './plain-rows.ts'
 import type { QuorumSession } from './quorum-session.ts'
@@ -151,9 +152,9 @@ export class RowReader {
 
   /** Reads the candidates in spans of an index. While a replica is still building the index, it reads the whole table. */
   async *byIndex(spans: readonly RowSpan[], wanted: number): Pages {
-    const { quorum } = this.#session
+    const { quorum, writes } = this.#session
     const { replicas, descriptor } = this.#table
-    const table = tableSpan(rowSpace, replicas, descriptor.storage)
+    const table = (): RowSpan => tableSpan(rowSpace, replicas, descriptor.storage)
     const seen = new Set<string>()
     await quorum.loadRing(replicas)
     let limit = Math.min(knobs.maxQuorumPageRows, wanted)
@@ -164,20 +165,23 @@ export class RowReader {
           rest !== undefined;
           limit = Math.min(knobs.maxQuorumPageRows, 4 * limit)
         ) {
-          const request = { ...rest, table: descriptor.storage, partition: undefined, reverse: false, limit }
+          const { start, end }: RowSpan = rest
+          const request = { start, end, table: descriptor.storage, partition: undefined, reverse: false, limit }
           const { page, keys, early } = await this.#candidates(request, seen)
-          for (const name of keys.keys()) seen.add(name)
-          yield* this.byKeys([...keys.values()], false, early)
           rest = page.rest
+          const isLast = rest === undefined && span === spans.at(-1) && writes.length === 0
+          for (const name of keys.keys()) seen.add(name)
+          yield* this.byKeys([...keys.values()], isLast, early)
         }
       }
     } catch (error) {
       if (!failedWith(error, 'object_not_in_prerequisite_state')) throw error
-      for await (const { rows, last } of this.bySpans([table], false, wanted))
+      for await (const { rows, last } of this.bySpans([table()], false, wanted))
         yield { rows: rows.filter(({ key }) => !seen.has(keyName(key))), last }
       return
     }
-    for (const names = await this.#ownKeys(table); names.length > 0;) {
+    if (writes.length === 0) return
+    for (const names = await this.#ownKeys(table()); names.length > 0;) {
       const keys = names
         .splice(-knobs.maxQuorumPageRows)
         .filter((name) => !seen.has(name))
@@ -199,7 +203,7 @@ export class RowReader {
       const keys = new Map<string, Uint8Array>()
       for (const entry of entries) {
         const key = indexedRowKey(entry, request.table!)
-        const name = keyName(key)
+        const name = decodeLatin1(key)
         if (!seen.has(name)) keys.set(name, key)
       }
       return keys
@@ -211,7 +215,7 @@ export class RowReader {
       own = { page, keys, early: records?.catch(() => undefined) }
     })
     if (own !== undefined && page.encoded !== undefined && sameBytes(page.encoded, own.page.encoded!))
-      return { ...own, page }
+      return { page, keys: own.keys, early: own.early }
     return { page, keys: keysOf(page), early: undefined }
   }
 

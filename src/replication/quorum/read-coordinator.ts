@@ -66,7 +66,8 @@ export class ReadCoordinator {
     const { io, replica } = this.#context
     return withRetries(io, level, 'read', async () => {
       const ring = replica.ringOf(keys[0])!
-      const placements = new Set(keys.map((key) => ring.of(rangeOf(key))))
+      const placements =
+        ring.placements.length === 1 ? ring.placements : new Set(keys.map((key) => ring.of(rangeOf(key))))
       const responses = await this.#ask(
         ring,
         placements,
@@ -118,10 +119,10 @@ export class ReadCoordinator {
         operations.scan,
         body,
         decode,
-        preview && ((page) => preview(agreedPage(request, page))),
+        preview && ((page) => preview(new AgreedPage(request, page))),
       )
       const pages = [...responses.values()]
-      if (pages.every((other) => isSamePage(pages[0], other))) return agreedPage(request, pages[0])
+      if (pages.every((other) => isSamePage(pages[0], other))) return new AgreedPage(request, pages[0])
       const repairs = new Repairs(ring, [...responses.keys()])
       const page = mergePages(request, pages, isIndex ? anyRecord : (key, records) => repairs.reconcile(key, records))
       if (repairs.stale.size > 0) await this.#repair(ring, repairs, level)
@@ -224,22 +225,27 @@ function isSamePage(a: ReplicaPage, b: ReplicaPage): boolean {
   )
 }
 
-function agreedPage(request: PageRequest, { complete, partition, encoded }: ReplicaPage): Page {
-  const read = new ByteReader(encoded)
-  let last = 0
-  for (let isKey = true; !complete && !read.done; isKey = !isKey) {
-    if (isKey) last = read.at
-    const length = read.varint()
-    read.at += length
+class AgreedPage implements Page {
+  readonly encoded: Uint8Array
+  readonly partition: Uint8Array
+  readonly rest: Page['rest']
+  #entries: Entry[] | undefined
+
+  constructor(request: PageRequest, { complete, partition, encoded }: ReplicaPage) {
+    const read = new ByteReader(encoded)
+    let last = 0
+    for (let isKey = true; !complete && !read.done; isKey = !isKey) {
+      if (isKey) last = read.at
+      const length = read.varint()
+      read.at += length
+    }
+    this.encoded = encoded
+    this.partition = partition
+    this.rest = complete ? undefined : restAfter(request, new ByteReader(encoded, last).block())
   }
-  let entries: Entry[] | undefined
-  return {
-    get entries() {
-      return (entries ??= readEntries(new ByteReader(encoded)))
-    },
-    encoded,
-    partition,
-    rest: complete ? undefined : restAfter(request, new ByteReader(encoded, last).block()),
+
+  get entries(): readonly Entry[] {
+    return (this.#entries ??= readEntries(new ByteReader(this.encoded)))
   }
 }
 

@@ -131,7 +131,8 @@ export class ReplicaService {
     if (isIndex) replica.indexes.requireBuilt(tableOf(start))
     // Range tombstones are purged after their rows, so they must be read before them.
     const [tombstones] = partition.length === 0 ? [noBytes] : await replica.get(states, [partition])
-    const entries = new ByteWriter(Math.min(maxResponseBytes, 256 + 64 * limit))
+    const fillsPage = !isIndex && partition.length === 0
+    const entries = new ByteWriter(fillsPage ? Math.min(maxResponseBytes, 256 + 64 * limit) : 1024)
     let count = 0
     const options = { reverse, expected: limit, ranges: isIndex ? undefined : states.withStatus(active) }
     const complete = await scanLocal(replica, { start, end }, options, (batch, i) => {

@@ -27,9 +27,8 @@ export interface RowAnswer {
   readonly cells: string
 }
 
-interface State {
-  cells: string
-}
+/** A state that is its own answer is stored once. Release 0.3.0 stored states without `row`. */
+type State = RowAnswer | Pick<RowAnswer, 'cells'>
 
 const decoder = new TextDecoder()
 
@@ -38,16 +37,20 @@ export function rowsView(): View<State, RowAnswer> {
     name: rowsViewName,
     version: 1,
     commutative: true,
-    initial: () => ({ cells: '' }),
+    initial: () => ({ row: null, cells: '' }),
     key: (event) => readRowEvent(jsonOf(event), event.timestamp)?.row,
     reduce: (state, event) => {
       // `key` has validated the event.
       const delta = { cells: (event.value as RowEvent).$cells }
-      return state.cells === '' ? delta : { cells: cellsText(joinRows(stateCells(state), stateCells(delta))) }
+      if (state.cells === '') return answerOf(delta)
+      const joined = joinRows(stateCells(state), stateCells(delta))
+      return { row: rowOf(joined), cells: cellsText(joined) }
     },
-    result: (state) => ({ row: rowOf(stateCells(state)), cells: state.cells }),
+    result: (state) => ('row' in state ? state : answerOf(state)),
   })
 }
+
+const answerOf = (state: State): RowAnswer => ({ row: rowOf(stateCells(state)), cells: state.cells })
 
 export function stateCells({ cells }: { readonly cells: string }): CellRow {
   return decodeCellRow(fromBase64(cells))

@@ -13,7 +13,7 @@
  * Not here: what is in the maps, whose stream and prefix these are (the composition root).
  */
 import { DbError, END, getU32, joinBytes, Mutex, maxTimestamp, microtask, putU32, ROW, WAIT } from '../../base/index.ts'
-import { type ByteWriter, copyBytes, copyOf, WriteSetBuilder } from '../../encoding/index.ts'
+import { copyBytes, copyOf, WriteSetBuilder } from '../../encoding/index.ts'
 import type { Tasks } from '../../io/index.ts'
 import {
   type CommitLog,
@@ -26,7 +26,7 @@ import {
   prefixSpan,
   type Span,
 } from '../../storage/index.ts'
-import type { Change, Entry, OrderedMap, PackedEntries, ScanOptions } from './ordered-map.ts'
+import type { Change, Entry, EntryVisitor, OrderedMap, ScanOptions } from './ordered-map.ts'
 
 export interface EngineMapsOptions {
   /** undefined in memory. */
@@ -191,37 +191,44 @@ export class EngineMaps {
 
   async scan(options: ScanOptions, prefix: Uint8Array): Promise<Entry[]> {
     const out: Entry[] = []
-    for (const { bytes, bounds } of await this.scanPacked(options, prefix)) {
-      const { buffer } = bytes
-      const view = (i: number): Uint8Array => new Uint8Array(buffer, bounds[i], bounds[i + 1] - bounds[i])
-      for (let i = 0; i < bounds.length; i += 3) out.push({ key: view(i), value: view(i + 1) })
-    }
+    await this.#eachBatch(options, prefix, (batch, count, bytes) =>
+      copyEntries(batch, count, bytes, prefix.length, out),
+    )
     return out
   }
 
-  async scanPacked(
+  visit(options: ScanOptions, prefix: Uint8Array, visitor: EntryVisitor): Promise<void> {
+    return this.#eachBatch(options, prefix, ({ slabs, slab, keyStart, keyEnd, valueStart, valueEnd }, count) => {
+      for (let i = 0; i < count; i++)
+        visitor(slabs[slab[i]].bytes, keyStart[i] + prefix.length, keyEnd[i], valueStart[i], valueEnd[i])
+    })
+  }
+
+  /** `take` receives the number of the batch's entries that are within the limits, and their size with the prefixes. */
+  async #eachBatch(
     { from, to, reverse, limit, maxBytes = Number.POSITIVE_INFINITY }: ScanOptions,
     prefix: Uint8Array,
-    into?: ByteWriter,
-  ): Promise<PackedEntries[]> {
+    take: (batch: EntryBatch, count: number, bytes: number) => void,
+  ): Promise<void> {
     const span = { start: joinBytes(prefix, from), end: joinBytes(prefix, to) }
     const cursor = this.#engine.cursor(span, maxTimestamp, { reverse })
-    const out: PackedEntries[] = []
     try {
       for (let left = limit; left > 0 && maxBytes > 0;) {
         const step = cursor.next(Math.min(1_024, left))
         if (step === ROW) {
-          const packed = packEntries(cursor.batch, prefix.length, maxBytes, into)
-          out.push(packed)
-          maxBytes -= packed.bytes.length - (prefix.length * packed.bounds.length) / 3
-          left -= cursor.batch.count
+          const { batch } = cursor
+          let [bytes, count] = [0, 0]
+          for (; count < batch.count && bytes - count * prefix.length < maxBytes; count++)
+            bytes += batch.keyEnd[count] - batch.keyStart[count] + batch.valueEnd[count] - batch.valueStart[count]
+          take(batch, count, bytes)
+          maxBytes -= bytes - count * prefix.length
+          left -= count
         } else if (step === WAIT) await cursor.ready()
         else break
       }
     } finally {
       cursor.close()
     }
-    return out
   }
 
   async loadNames(): Promise<void> {
@@ -392,9 +399,9 @@ class EngineMap implements OrderedMap {
     return this.#maps.scan(options, this.#prefix)
   }
 
-  async scanPacked(options: ScanOptions, out?: ByteWriter): Promise<PackedEntries[]> {
+  async visit(options: ScanOptions, visitor: EntryVisitor): Promise<void> {
     this.#check()
-    return this.#maps.scanPacked(options, this.#prefix, out)
+    return this.#maps.visit(options, this.#prefix, visitor)
   }
 
   async close(): Promise<void> {
@@ -419,20 +426,11 @@ function checkKey(length: number): void {
   throw new DbError('program_limit_exceeded', `a key of ${length} bytes is above the limit of ${maxKeyBytes}`)
 }
 
-/** Copies a batch into one piece of memory, up to the entry that reaches `maxBytes`. Entries that lie side by side are copied together. */
-function packEntries(
-  batch: EntryBatch,
-  prefixLength: number,
-  maxBytes: number,
-  out: ByteWriter | undefined,
-): PackedEntries {
+/** Copies a batch's first entries into one piece of memory. Entries that lie side by side are copied together. */
+function copyEntries(batch: EntryBatch, count: number, bytes: number, prefixLength: number, out: Entry[]): void {
   const { slabs, slab, keyStart, keyEnd, valueStart, valueEnd } = batch
-  let [size, count] = [0, 0]
-  for (; count < batch.count && size - count * prefixLength < maxBytes; count++)
-    size += keyEnd[count] - keyStart[count] + valueEnd[count] - valueStart[count]
-  out?.reserve(size)
-  const copy = out?.buffer.subarray(out.length, (out.length += size)) ?? new Uint8Array(size)
-  const bounds: number[] = []
+  const copy = new Uint8Array(new ArrayBuffer(bytes))
+  const { buffer } = copy
   let at = 0
   // The stretch that has yet to be copied. It ends at `at`.
   let [from, start, end] = [0, 0, 0]
@@ -451,8 +449,7 @@ function packEntries(
     take(slab[i], keyStart[i], keyEnd[i])
     const value = at
     take(slab[i], valueStart[i], valueEnd[i])
-    bounds.push(key, value, at)
+    out.push({ key: new Uint8Array(buffer, key, value - key), value: new Uint8Array(buffer, value, at - value) })
   }
   flush()
-  return { bytes: copy, bounds }
 }

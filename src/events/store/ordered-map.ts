@@ -7,18 +7,19 @@
  * Not here: versions, transactions, what keys mean (see layout.ts).
  */
 
-import type { ByteWriter } from '../../encoding/index.ts'
-
 export interface Entry {
   readonly key: Uint8Array
   readonly value: Uint8Array
 }
 
-/** Entries in one piece of memory. Entry i has its key from `bounds[3i]` to `bounds[3i + 1]`, and then its value up to `bounds[3i + 2]`. */
-export interface PackedEntries {
-  readonly bytes: Uint8Array
-  readonly bounds: readonly number[]
-}
+/** Receives an entry in the map's own memory, which is valid only during the call. */
+export type EntryVisitor = (
+  bytes: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  valueStart: number,
+  valueEnd: number,
+) => void
 
 /** A value to put, or undefined to delete. */
 export interface Change {
@@ -55,8 +56,8 @@ export interface OrderedMap {
   get(keys: readonly Uint8Array[], maxBytes?: number): Promise<(Uint8Array | undefined)[]>
   /** Entries in key order (or reverse), the caller's to keep and not to change. Fewer than `limit` only at the end of the range, or at `maxBytes`. */
   scan(options: ScanOptions): Promise<Entry[]>
-  /** As `scan`, without objects for each entry. It appends the bytes to `out`, which a long scan can reuse for each page. */
-  scanPacked?(options: ScanOptions, out?: ByteWriter): Promise<PackedEntries[]>
+  /** As `scan`, without copies. */
+  visit?(options: ScanOptions, visitor: EntryVisitor): Promise<void>
   /** Later calls reject. What was written stays. */
   close(): Promise<void>
 }

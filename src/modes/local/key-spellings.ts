@@ -30,9 +30,9 @@ export function* keySpellings(x: Execution, store: string, type: Type, owner: ob
     x.grow(96 + 4 * text.length)
     texts.set(type.key(type.parse(text, -1, context)), text)
   }
-  const pages = mergedPages(yield* awaited(x, tables.open(store, true)), undefined)
+  const pages = mergedPages(yield* awaited(x, tables.open(store, true)), ({ key }) => key)
   for (let page = yield* awaited(x, pages()); page !== undefined; page = yield* awaited(x, pages()))
-    for (const { key } of page) add(key)
+    for (const key of page) add(key)
   for (const keys = yield* awaited(x, writes.keys(store, Number.POSITIVE_INFINITY)); keys.length > 0;) {
     const own = yield* awaited(x, writes.load(store, keys.splice(0, knobs.localPageRows), Number.POSITIVE_INFINITY))
     for (const [key, list] of own) if (list.at(-1)!.values !== undefined) add(key)

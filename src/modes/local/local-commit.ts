@@ -147,7 +147,15 @@ export class LocalCommit {
 
   async #append({ store: name, events }: OutboxBatch): Promise<void> {
     const { store } = await this.#tables.open(name, false)
-    const all: NewEvent[] = events.map(([key, value]) => ({ key, value: encoder.encode(value), contentType: jsonType }))
+    // Any key will do for a delta, and the store writes keys of its own without looking them up.
+    const isKeyed = !this.#writes.merging.has(name)
+    const all = events.map(
+      ([key, value]): NewEvent => ({
+        key: isKeyed ? key : undefined,
+        value: Buffer.from(value),
+        contentType: jsonType,
+      }),
+    )
     await store.append(all)
   }
 }
@@ -168,6 +176,8 @@ async function deltas(tables: LocalTables, table: OpenTable, writes: readonly Lo
     if (!layout.restores) written.add(key)
     getOrInsert(steps, key, () => []).push(what as RowStep)
   }
+  const { store: id, incarnation } = table.store.identity
+  const origin = `${id}.${incarnation}`
   const out: Events = []
   const rows = [...steps.keys()]
   let answers: unknown[] = []
@@ -180,7 +190,7 @@ async function deltas(tables: LocalTables, table: OpenTable, writes: readonly Lo
     const answer = answers.pop() as RowAnswer | undefined
     const before = answer === undefined ? undefined : stateCells(answer)
     const seen = before === undefined ? 0 : newestTimestamp(before)
-    const now = () => tables.newTime(table, seen, cellToleranceMicros / 2)
+    const now = () => tables.newTime(origin, seen, cellToleranceMicros / 2)
     const isSeed = before === undefined && list.length === 1 && !written.has(row)
     const time = isSeed ? () => seedTime(now().timestamp) : now
     const delta = deltaOf(before, list, time)

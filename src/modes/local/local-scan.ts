@@ -21,7 +21,16 @@ import { isContinuousView, isMerging } from './local-table.ts'
 import type { OpenTable } from './local-tables.ts'
 import { type LocalWrite, type LocalWrites, valuesAs } from './local-writes.ts'
 import { RowJson } from './row-json.ts'
-import { eventPages, type FoundRow, groupPages, mergedPages, type RowPages, rowsByKey } from './row-source.ts'
+import {
+  eventPages,
+  type FoundRow,
+  groupPages,
+  mergedPages,
+  pastPages,
+  type RowPages,
+  rowsByKey,
+} from './row-source.ts'
+import { StoredAnswer } from './stored-answer.ts'
 
 /** Attribute numbers of the pseudo columns, as in plan/expressions/compile.ts. */
 const rowKeyColumn = -101
@@ -56,8 +65,12 @@ function storedText(
   }
 }
 
-type ScanRow = FoundRow | LocalWrite
+/** A number is the offset of a decoded row in the scan's `#decoded`. */
+type ScanRow = FoundRow | LocalWrite | number
 type ScanPages = () => Promise<ScanRow[] | undefined>
+
+/** Copies a row that was read in place. */
+const retained = ({ key, row }: FoundRow): FoundRow => ({ key, row: row instanceof StoredAnswer ? row.copy() : row })
 
 /** Replaces the rows that earlier statements wrote, and appends those of `keys` that no page had. */
 function withOwnRows(
@@ -95,6 +108,8 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
   #pages: ScanPages | undefined
   #page: readonly ScanRow[] = []
   #at = 0
+  /** For each decoded row of the page: its key, and then the values of `#columns`. */
+  #decoded: Value[] = []
   #pending: Promise<void> | undefined
   #error: { readonly value: unknown } | undefined
   #started = false
@@ -135,10 +150,10 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
     this.#error = undefined
     this.#pages = undefined
     if (texts?.length === 0) this.#pages = async () => undefined
-    else this.#read(x, this.#begin(local, x, texts, ranges))
+    else this.#read(x, this.#begin(local, x, texts, ranges), (pages) => (this.#pages = pages))
   }
 
-  async #begin(local: LocalSession, x: Execution, given?: readonly string[], ranges?: TermRange[]): Promise<void> {
+  async #begin(local: LocalSession, x: Execution, given?: readonly string[], ranges?: TermRange[]): Promise<ScanPages> {
     const { table: relation, store, index: search } = this.options
     const [{ reads }, { statement }, { writes }] = [x.session, x.tx, local]
     const isView = isContinuousView(relation)
@@ -148,28 +163,50 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
     const index = search && local.indexes.usable(table, search.index.storage, search.definition)
     const keys = index ? await index.candidates(ranges!, bound) : given
     if (index && keys) probe('localIndexSearched')
-    let pages: RowPages
+    let pages: RowPages | undefined
     if (isView) pages = groupPages(table, store, bound)
     else if (keys !== undefined) pages = rowsByKey(table, keys, bound)
-    else pages = this.#merging ? mergedPages(table, bound) : eventPages(table, bound)
+    else if (!this.#merging) pages = eventPages(table, bound)
+    else if (bound !== undefined) pages = pastPages(table, bound)
     const own = writes.length === 0 ? [] : (given ?? (await writes.keys(store, statement)))
-    this.#pages = own.length === 0 ? pages : withOwnRows(pages, writes, store, statement, new Set(own))
+    if (own.length === 0) return pages ?? this.#decodedPages(table)
+    return withOwnRows(pages ?? mergedPages(table, retained, this.rowGoal), writes, store, statement, new Set(own))
   }
 
-  #read(x: Execution, work: Promise<void>): void {
+  /** Decodes the plain rows of each page at once, which spares a copy and an object for each. */
+  #decodedPages(table: OpenTable): ScanPages {
+    const [json, columns] = [this.#json!, this.#columns]
+    const values: Value[] = []
+    const decoded: Value[] = []
+    let end = 0
+    const take = (found: FoundRow): ScanRow => {
+      if (!(found.row instanceof StoredAnswer && json.decodePlain(found.row, columns, values))) return retained(found)
+      const start = end
+      decoded[end++] = found.key
+      for (const number of columns) decoded[end++] = values[number - 1]
+      return start
+    }
+    const pages = mergedPages(table, take, this.rowGoal)
+    return () => {
+      this.#decoded = decoded
+      end = 0
+      return pages()
+    }
+  }
+
+  /** The outcome is dropped if the scan has been closed meanwhile. */
+  #read<T>(x: Execution, work: Promise<T>, use: (result: T) => unknown): void {
+    const settle = (apply: () => unknown): void => {
+      if (this.#pending !== pending) return
+      this.#pending = undefined
+      apply()
+    }
     const pending: Promise<void> = work.then(
-      () => this.#done(pending),
-      (value) => this.#done(pending, { value }),
+      (result) => settle(() => use(result)),
+      (value) => settle(() => (this.#error = { value })),
     )
     this.#pending = pending
     x.blocker = { ready: () => pending }
-  }
-
-  /** What an earlier opening had asked for may come after it was closed. */
-  #done(pending: Promise<void>, error?: { readonly value: unknown }): void {
-    if (this.#pending !== pending) return
-    this.#pending = undefined
-    this.#error = error
   }
 
   protected fill(x: Execution): Step {
@@ -183,23 +220,27 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
       if (this.#error !== undefined) throw this.#error.value
       if (this.#at < this.#page.length) return ROW
       if (this.#pages === undefined) return END
-      this.#read(x, this.#nextPage(this.#pages))
+      this.#read(x, this.#pages(), (page) => {
+        if (page === undefined) this.#pages = undefined
+        this.#page = page ?? []
+        this.#at = 0
+      })
     }
   }
 
-  async #nextPage(pages: ScanPages): Promise<void> {
-    const page = await pages()
-    if (page === undefined) this.#pages = undefined
-    this.#page = page ?? []
-    this.#at = 0
+  #keyOf(row: ScanRow): string {
+    return typeof row === 'number' ? this.#decoded[row] : row.key
   }
 
   /** Returns a row's values by attribute number − 1, valid until the next call. */
   #valuesOf(found: ScanRow): readonly Value[] {
-    if ('values' in found) return valuesAs(this.#json!, found)!
-    this.#json!.decode(found, this.#columns, this.#values)
-    if (this.#keyColumn > 0) this.#values[this.#keyColumn - 1] = this.#json!.keyValue(found.key)
-    return this.#values
+    const [columns, values] = [this.#columns, this.#values]
+    if (typeof found === 'number')
+      for (let k = 0; k < columns.length; k++) values[columns[k] - 1] = this.#decoded[found + 1 + k]
+    else if ('values' in found) return valuesAs(this.#json!, found)!
+    else this.#json!.decode(found, columns, values)
+    if (this.#keyColumn > 0) values[this.#keyColumn - 1] = this.#json!.keyValue(this.#keyOf(found))
+    return values
   }
 
   protected takeRows(x: Execution, most: number, arena: Arena): Batch {
@@ -225,7 +266,7 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
     const values = this.#valuesOf(found)
     for (const [column, register] of this.options.registers) {
       if (column > 0) x.r[register] = values[column - 1] ?? null
-      else if (column === rowKeyColumn) x.r[register] = encoder.encode(found.key)
+      else if (column === rowKeyColumn) x.r[register] = encoder.encode(this.#keyOf(found))
       else if (column === tableoidColumn) x.r[register] = this.options.table.oid
       else x.r[register] = null
     }
@@ -236,6 +277,7 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
     this.#pending = undefined
     this.#pages = undefined
     this.#page = []
+    this.#decoded = []
   }
 
   describe(): NodeDescription {

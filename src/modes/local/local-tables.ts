@@ -147,7 +147,7 @@ export class LocalTables {
    * When something is written at a store: later than all that this node has written and than `seen`. Raises clock_skewed
    * when that is far ahead of the clock here, since nobody would believe it.
    */
-  newTime(store: LocalStore, seen: number, toleranceMicros: number): CellTime {
+  newTime(origin: string, seen: number, toleranceMicros: number): CellTime {
     this.#clock.observe(seen)
     const ahead = this.#clock.aheadMicros
     if (ahead > toleranceMicros) {
@@ -155,8 +155,7 @@ export class LocalTables {
         hint: 'Correct the clocks on both sides, or retry once the local clock catches up.',
       })
     }
-    const { store: id, incarnation } = store.store.identity
-    return { timestamp: this.#clock.next(), origin: `${id}.${incarnation}` }
+    return { timestamp: this.#clock.next(), origin }
   }
 
   /** Resolves when nobody else commits to the merging table; the result is called when the commit is over. */

@@ -27,8 +27,9 @@ interface Member {
   readonly name: string
   readonly quoted: string
   readonly exactName: string
-  /** `name`, as a stored answer has it. */
+  /** `name` and `exactName`, as a stored answer has them. */
   readonly stored: Uint8Array
+  readonly storedExact: Uint8Array
   /** Its JSON numbers survive JSON.parse if they are safe integers, or in any case. */
   readonly numbers: 'integers' | 'all' | undefined
   /** Of an integer type: a JSON integer of less than this magnitude is its value. Otherwise 0. */
@@ -82,15 +83,16 @@ export class RowJson {
       const name = memberName(table, column.name)
       const numbers = /^int[248]$/.test(type.name) ? 'integers' : /^float[48]$/.test(type.name) ? 'all' : undefined
       const form = jsonForm(column.type, this.#context)
-      const stored = StoredAnswer.nameOf(name)
+      const exactName = `$exact:${name}`
       return {
         column,
         type,
         form,
         name,
-        stored,
+        stored: StoredAnswer.nameOf(name),
+        storedExact: StoredAnswer.nameOf(exactName),
         quoted: quoteJson(name),
-        exactName: `$exact:${name}`,
+        exactName,
         numbers,
         integerLimit: integerLimits.get(column.type) ?? 0,
         missing,
@@ -197,25 +199,41 @@ export class RowJson {
       const m = this.#members[number - 1]
       if (m === undefined) continue
       const value = object instanceof StoredAnswer ? object.member(m.stored) : own(object, m.name)
-      if (Number.isInteger(value) && Math.abs(value as number) < m.integerLimit) {
-        // An integer has no −0.
-        into[number - 1] = (value as number) + 0
-        continue
-      }
-      const text = plainText(value, m)
       try {
-        if (value === undefined) into[number - 1] = m.missing
-        else if (
-          value === null &&
-          own(object instanceof StoredAnswer ? object.members : object, m.exactName) === undefined
-        )
-          into[number - 1] = null
-        else if (text !== undefined) into[number - 1] = m.type.parse(text, m.column.typmod, this.#context)
-        else into[number - 1] = this.#read((sources ??= textsOf(row).map(toSource)), m)
+        const plain = this.#plain(value, object, m)
+        into[number - 1] = plain === undefined ? this.#read((sources ??= textsOf(row).map(toSource)), m) : plain
       } catch (error) {
         throw this.#unreadable(error, found.key, m.column)
       }
     }
+  }
+
+  /** As `decode`, but returns false if a value does not fit, or has to be read from the row's cells. */
+  decodePlain(row: StoredAnswer, columns: readonly number[], into: Value[]): boolean {
+    try {
+      for (const number of columns) {
+        const m = this.#members[number - 1]
+        if (m !== undefined && (into[number - 1] = this.#plain(row.member(m.stored), row, m)) === undefined)
+          return false
+      }
+      return true
+    } catch (error) {
+      if (error instanceof DbError) return false
+      throw error
+    }
+  }
+
+  /** Returns the value of a parsed member, or undefined if that takes its JSON text. */
+  #plain(value: unknown, object: StoredAnswer | Readonly<Record<string, unknown>>, m: Member): Value | undefined {
+    // An integer has no −0.
+    if (Number.isInteger(value) && Math.abs(value as number) < m.integerLimit) return (value as number) + 0
+    if (value === undefined) return m.missing
+    if (value === null) {
+      const exact = object instanceof StoredAnswer ? object.member(m.storedExact) : own(object, m.exactName)
+      return exact === undefined ? null : undefined
+    }
+    const text = plainText(value, m)
+    return text === undefined ? undefined : m.type.parse(text, m.column.typmod, this.#context)
   }
 
   #unreadable(error: unknown, key: string, column: Column): unknown {
@@ -262,6 +280,7 @@ const toSource = (text: string): Source => ({ text, node: readJsonText(text) })
 
 function textsOf(row: RowText): string[] {
   if (row instanceof Uint8Array) return [decoder.decode(row)]
+  if (row instanceof StoredAnswer) return sourcesOf(stateCells(row))
   return row.cells === undefined ? [JSON.stringify(row.row)] : sourcesOf(stateCells({ cells: row.cells }))
 }
 

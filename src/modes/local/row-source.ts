@@ -5,11 +5,12 @@
  */
 
 import { knobs } from '../../base/index.ts'
-import { ByteWriter } from '../../encoding/index.ts'
 import { type RowAnswer, rowsViewName } from '../../events/local-tables/rows-view.ts'
 import type { StoredEvent } from '../../events/store/index.ts'
 import type { Views } from '../../events/store/views/index.ts'
-import { keyOfState } from '../../events/store/views/space-keys.ts'
+import { head } from '../../events/store/views/space-keys.ts'
+import { decodeLastChange } from '../../events/store/views/view-record.ts'
+import { decodeUtf8 } from '../../sql/types/string/code-points.ts'
 import type { OpenTable } from './local-tables.ts'
 import type { FoundRow, RowText } from './row-json.ts'
 import { StoredAnswer } from './stored-answer.ts'
@@ -56,23 +57,38 @@ export function groupPages({ views }: OpenTable, view: string, bound: number | u
   return entryPages(views, view, bound, (key, value) => [{ key, row: { row: value as Record<string, unknown> } }])
 }
 
-/** The live rows of a merging table. Each page overwrites the one before, because new memory costs more than the scan. */
-export function mergedPages({ views }: OpenTable, bound: number | undefined): RowPages {
-  if (bound !== undefined) return entryPages(views, rowsViewName, bound, living)
+/** The live rows of a merging table as of a position. */
+export function pastPages({ views }: OpenTable, bound: number): RowPages {
+  return entryPages(views, rowsViewName, bound, living)
+}
+
+/**
+ * The live rows of a merging table. They are read in place, because most of a record is not needed.
+ * @param take receives a row that is valid only during the call
+ * @param wanted the number of rows that the caller may stop after
+ */
+export function mergedPages<Row>(
+  { views }: OpenTable,
+  take: (found: FoundRow) => Row,
+  wanted = Number.POSITIVE_INFINITY,
+): () => Promise<Row[] | undefined> {
   let behind: string | undefined
   let ended = false
-  const buffer = new ByteWriter()
   return async () => {
     if (ended) return undefined
-    buffer.reset()
-    const rows: FoundRow[] = []
-    let count = 0
-    for (const page of await views.records(rowsViewName, behind, knobs.localPageRows, knobs.localPageBytes, buffer)) {
-      StoredAnswer.addAll(page, rows, (key, answer) => rows.push(...living(key, answer)))
-      behind = keyOfState(page.bytes, page.bounds.at(-3), page.bounds.at(-2))
-      count += page.bounds.length / 3
-    }
-    ended = count < knobs.localPageRows && buffer.length < knobs.localPageBytes
+    const limit = Math.min(knobs.localPageRows, Math.max(16, Math.ceil(wanted)))
+    const rows: Row[] = []
+    let [count, size] = [0, 0]
+    await views.visit(rowsViewName, behind, limit, knobs.localPageBytes, (bytes, keyStart, keyEnd, start, end) => {
+      const key = (behind = decodeUtf8(bytes, keyStart + head, keyEnd))
+      const row = StoredAnswer.at(bytes, start, end)
+      if (row !== undefined) rows.push(take({ key, row }))
+      else rows.push(...living(key, decodeLastChange(bytes.subarray(start, end)).answer).map(take))
+      count++
+      size += keyEnd - keyStart + end - start
+    })
+    ended = count < limit && size < knobs.localPageBytes
+    wanted = 4 * limit
     return rows
   }
 }

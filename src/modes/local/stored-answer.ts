@@ -1,21 +1,20 @@
 /**
  * Reads single columns of a merged row from its view's key record (view-record.ts), without parsing the record. Most of a record is
- * the row's cells, twice. Its text is from JSON.stringify, so it is valid and has no spaces.
+ * the row's cells. Its text is from JSON.stringify, so it is valid and has no spaces.
  *
- *   {"count":…,"state":{"cells":"BASE64"},"answer":{"row":{"title":"milk","votes":3},"cells":"BASE64"}}
+ *   {"count":…,"state":{"row":{"title":"milk","votes":3},"cells":"BASE64"}}
  */
 
+import { copyOf } from '../../encoding/index.ts'
 import type { RowAnswer } from '../../events/local-tables/rows-view.ts'
-import type { PackedEntries } from '../../events/store/ordered-map.ts'
-import { keyOfState } from '../../events/store/views/space-keys.ts'
-import { decodeAnswer } from '../../events/store/views/view-record.ts'
+import { decodeLastChange } from '../../events/store/views/view-record.ts'
+import { decodeUtf8 } from '../../sql/types/string/code-points.ts'
 
 const code = (character: string): number => character.charCodeAt(0)
 const [quote, backslash, comma, minus, zero] = ['"', '\\', ',', '-', '0'].map(code)
 const [openBrace, closeBrace, openBracket, closeBracket] = ['{', '}', '[', ']'].map(code)
 const encoder = new TextEncoder()
-const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
-const beforeRow = encoder.encode('},"answer":{"row":{')
+const beforeRow = encoder.encode('{"row":{')
 
 function startsWith(bytes: Uint8Array, at: number, wanted: Uint8Array): boolean {
   for (let i = 0; i < wanted.length; i++) if (bytes[at + i] !== wanted[i]) return false
@@ -43,47 +42,36 @@ function parse(bytes: Uint8Array, start: number, end: number): unknown {
   let at = first
   for (; at < end && bytes[at] >= zero && bytes[at] <= zero + 9; at++) number = 10 * number + bytes[at] - zero
   if (at === end && end - first <= 15) return first > start ? -number : number
-  return JSON.parse(decoder.decode(bytes.subarray(start, end)))
+  const text = decodeUtf8(bytes, start, end)
+  return bytes[start] === quote && !text.includes('\\') ? text.slice(1, -1) : JSON.parse(text)
 }
 
-/** The answer of a row that is not deleted. It stays in its page, and nothing is decoded until it is asked for. */
+/** The answer of a row that is not deleted. Nothing is decoded until it is asked for. */
 export class StoredAnswer {
-  readonly #page: PackedEntries
-  /** The index of its bounds, and the offset of the row's first member. */
-  readonly #entry: number
+  readonly #bytes: Uint8Array
+  /** The bounds of the record, and the offset of the row's first member. */
   readonly #start: number
+  readonly #end: number
+  readonly #first: number
   #parsed: RowAnswer | undefined = undefined
 
-  private constructor(page: PackedEntries, entry: number, start: number) {
-    this.#page = page
-    this.#entry = entry
+  private constructor(bytes: Uint8Array, start: number, end: number, first: number) {
+    this.#bytes = bytes
     this.#start = start
+    this.#end = end
+    this.#first = first
   }
 
-  /** Adds a page's rows to `rows`. Any other record goes to `other`, with its parsed answer. */
-  static addAll(
-    page: PackedEntries,
-    rows: { push(row: StoredAnswer): void },
-    other: (key: string, answer: unknown) => void,
-  ): void {
-    const { bytes, bounds } = page
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-    for (let i = 0; i < bounds.length; i += 3) {
-      const at = text.indexOf(closeBrace, bounds[i + 1])
-      if (startsWith(bytes, at, beforeRow)) rows.push(new StoredAnswer(page, i, at + beforeRow.length))
-      else
-        other(keyOfState(bytes, bounds[i], bounds[i + 1]), decodeAnswer(bytes.subarray(bounds[i + 1], bounds[i + 2])))
-    }
+  /** Refers to the record in place. Returns undefined if it has another form, as that of a deleted row has. */
+  static at(bytes: Uint8Array, start: number, end: number): StoredAnswer | undefined {
+    const at = Buffer.prototype.indexOf.call(bytes, openBrace, start + 1)
+    return startsWith(bytes, at, beforeRow) ? new StoredAnswer(bytes, start, end, at + beforeRow.length) : undefined
   }
 
-  get key(): string {
-    const { bytes, bounds } = this.#page
-    return keyOfState(bytes, bounds[this.#entry], bounds[this.#entry + 1])
-  }
-
-  /** As in a `FoundRow`. */
-  get row(): this {
-    return this
+  /** Returns the same answer in memory of its own. */
+  copy(): StoredAnswer {
+    const bytes = copyOf(this.#bytes, this.#start, this.#end)
+    return new StoredAnswer(bytes, 0, bytes.length, this.#first - this.#start)
   }
 
   /** Returns a member's name in the form that `member` takes. */
@@ -91,10 +79,10 @@ export class StoredAnswer {
     return encoder.encode(`${JSON.stringify(name)}:`)
   }
 
-  /** Returns a member of `members`, or undefined if it has none. */
+  /** Returns a member of the row, or undefined if it has none. */
   member(name: Uint8Array): unknown {
-    const { bytes } = this.#page
-    for (let at = this.#start; bytes[at] === quote;) {
+    const bytes = this.#bytes
+    for (let at = this.#first; bytes[at] === quote;) {
       const isWanted = startsWith(bytes, at, name)
       const start = isWanted ? at + name.length : endOf(bytes, at) + 1
       const end = endOf(bytes, start)
@@ -104,18 +92,11 @@ export class StoredAnswer {
     return undefined
   }
 
-  get members(): Readonly<Record<string, unknown>> {
-    return this.#answer.row!
-  }
-
   get cells(): string {
     return this.#answer.cells
   }
 
   get #answer(): RowAnswer {
-    const { bytes, bounds } = this.#page
-    return (this.#parsed ??= decodeAnswer(
-      bytes.subarray(bounds[this.#entry + 1], bounds[this.#entry + 2]),
-    ) as RowAnswer)
+    return (this.#parsed ??= decodeLastChange(this.#bytes.subarray(this.#start, this.#end)).answer as RowAnswer)
   }
 }

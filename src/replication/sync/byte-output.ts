@@ -76,10 +76,14 @@ export class ByteOutput {
   }
 
   text(text: string): void {
-    if (/[^ -~]/.test(text)) return this.block(encoder.encode(text))
+    const start = this.length
     this.varint(text.length)
     this.#room(text.length)
-    for (let i = 0; i < text.length; i++) this.buffer[this.length++] = text.charCodeAt(i)
+    const { buffer, length } = this
+    let codes = 0
+    for (let i = 0; i < text.length; i++) codes |= buffer[length + i] = text.charCodeAt(i)
+    this.length = codes < 0x80 ? length + text.length : start
+    if (codes >= 0x80) this.block(encoder.encode(text))
   }
 
   #room(count: number): void {

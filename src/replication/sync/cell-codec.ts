@@ -52,12 +52,34 @@ export function decodeCellRow(bytes: Uint8Array): CellRow {
   return { life, cells }
 }
 
+/** Origins and column names recur in every row, and comparing one is cheaper than decoding it. It holds at most 8 KiB. */
+const recentNames = new Array<string>(64).fill('')
+const maxRecentLength = 127
+
+function readName(input: ByteReader): string {
+  const { bytes, at } = input
+  const length = bytes[at]
+  if (!(length <= maxRecentLength && length < input.left)) return input.text()
+  const slot = (7 * length + 3 * bytes[at + length] + bytes[at + (length >> 1)]) % recentNames.length
+  const recent = recentNames[slot]
+  let same = 0
+  if (recent.length === length) while (same < length && recent.charCodeAt(same) === bytes[at + 1 + same]) same++
+  if (recent.length === length && same === length) {
+    input.at += 1 + length
+    return recent
+  }
+  const name = input.text()
+  // Only ASCII has a character for each byte.
+  if (name.length === length) recentNames[slot] = name
+  return name
+}
+
 function writeTime(out: ByteOutput, { timestamp, origin }: CellTime): void {
   out.safe(timestamp)
   out.text(origin)
 }
 function readTime(input: ByteReader): CellTime {
-  return { timestamp: input.safe(), origin: input.text() }
+  return { timestamp: input.safe(), origin: readName(input) }
 }
 
 function writeMap<V>(out: ByteOutput, map: ReadonlyMap<string, V>, write: (out: ByteOutput, value: V) => void): void {
@@ -71,7 +93,7 @@ function readMap<V>(input: ByteReader, least: number, read: () => V): Map<string
   const out = new Map<string, V>()
   let last: string | undefined
   for (let left = input.count(least); left > 0; left--) {
-    const key = input.text()
+    const key = readName(input)
     // Equal rows have equal bytes only when there is one way to write them.
     if (last !== undefined && key <= last) throw new DbError('protocol_violation', 'malformed row', order)
     last = key

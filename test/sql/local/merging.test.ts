@@ -1,8 +1,10 @@
 /** Tables whose rows are changed at places that do not see each other, and merge when they meet. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { setKnobs } from '../../../src/base/index.ts'
 import { rowEvent } from '../../../src/events/local-tables/row-event.ts'
-import { insertRow } from '../../../src/replication/sync/index.ts'
+import { rowsView } from '../../../src/events/local-tables/rows-view.ts'
+import { insertRow, updateRow } from '../../../src/replication/sync/index.ts'
 import { SimRandom, SimWorld } from '../../../src/testing/index.ts'
 import { meet, openHere, openOn, type TestDatabase } from './open.ts'
 
@@ -244,4 +246,42 @@ test('whatever is done where, all end with the same rows, and no addition is los
     }
     t.diagnostic(`seed ${seed}`)
   }
+})
+
+test('a scan returns plain rows, rows with exact values and own writes, over pages of any size', async (t) => {
+  t.after(() => setKnobs())
+  await here.client.script(`create table mixed (id int primary key, n int, note text, doc jsonb)
+    with (replication = 'local', "merge.n" = 'lww');
+    create table expected (like mixed);
+    insert into expected select n, nullif(n % 5, 0), (array['plain', 'a "b" \\', 'é', null])[1 + n % 4],
+      (array[null, null, 'null', '{"a": 1.10}'])[1 + n % 7]::jsonb from generate_series(1, 90) n;
+    insert into mixed table expected;
+    delete from mixed where id % 9 = 0;
+    delete from expected where id % 9 = 0`)
+  const queries = (table: string) => [
+    `select id, n, note, doc::text from ${table} order by id`,
+    `select n, count(note), sum(id) from ${table} group by n order by n`,
+    `select count(*) from (select from ${table} where n = 4 limit 9) s`,
+  ]
+  for (const localPageRows of [1000, 7])
+    await t.test(`${localPageRows} rows`, async () => {
+      setKnobs({ localPageRows })
+      await here.client.transaction(async (tx) => {
+        const results = async (table: string) =>
+          (await Array.fromAsync(queries(table), (q) => tx.query(q))).map(({ rows }) => rows)
+        assert.deepEqual(await results('mixed'), await results('expected'))
+        for (const table of ['mixed', 'expected']) await tx.query(`update ${table} set n = n + 1 where id < 30`)
+        assert.deepEqual(await results('mixed'), await results('expected'))
+      })
+    })
+})
+
+test('the view of rows continues from a state of release 0.3.0', () => {
+  const put = (json: string) => ({ kind: 'put', value: Buffer.from(json) }) as const
+  const first = insertRow(undefined, new Map([['r:a', put('{"a":1}')]]), { timestamp: 1, origin: 'x' })
+  const second = updateRow(first, new Map([['r:b', put('{"b":2}')]]), { timestamp: 2, origin: 'x' })
+  const { result, streams } = rowsView()
+  const old = { cells: rowEvent('1', first).$cells }
+  assert.deepEqual(result!(old), { row: { a: 1 }, ...old })
+  assert.deepEqual(result!(streams[0].reduce(old, { value: rowEvent('1', second) } as never)).row, { a: 1, b: 2 })
 })

@@ -6,12 +6,11 @@
  */
 
 import { joinBytes, successor } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
-import type { Change, OrderedMap, PackedEntries } from '../ordered-map.ts'
+import type { Change, EntryVisitor, OrderedMap } from '../ordered-map.ts'
 import type { EventParts } from './item.ts'
 import * as keys from './space-keys.ts'
-import type { KeyRecord, Progress, Snapshot } from './view-record.ts'
-import { decodeAnswer, decodeKeyRecord, decodeSnapshot, decodeText, encodeText } from './view-record.ts'
+import type { KeyRecord, LastChange, Progress, Snapshot } from './view-record.ts'
+import { decodeKeyRecord, decodeLastChange, decodeSnapshot, decodeText, encodeText } from './view-record.ts'
 
 /** That an event was folded in: into which key, and itself when the view can retract it. */
 export interface Applied {
@@ -39,19 +38,18 @@ export class BuildSpace {
 
   /** It may end early at `maxBytes`, as may the other reads that take it. */
   async records(names: readonly string[], maxBytes?: number): Promise<(KeyRecord | undefined)[]> {
-    const found = await this.map.get(
-      names.map((n) => keys.stateKey(this.build, n)),
-      maxBytes,
-    )
-    return found.map((bytes) => bytes && decodeKeyRecord(bytes))
+    return (await this.#encodedRecords(names, maxBytes)).map((bytes) => bytes && decodeKeyRecord(bytes))
   }
 
   async answers(names: readonly string[], maxBytes: number): Promise<unknown[]> {
-    const found = await this.map.get(
-      names.map((n) => keys.stateKey(this.build, n)),
+    return (await this.#encodedRecords(names, maxBytes)).map((bytes) => bytes && decodeLastChange(bytes).answer)
+  }
+
+  #encodedRecords(names: readonly string[], maxBytes: number | undefined): Promise<(Uint8Array | undefined)[]> {
+    return this.map.get(
+      names.map((name) => keys.stateKey(this.build, name)),
       maxBytes,
     )
-    return found.map((bytes) => bytes && decodeAnswer(bytes))
   }
 
   /** Keys that have an answer, ascending by their UTF-8, from `from` on, or behind `behind`. */
@@ -70,7 +68,7 @@ export class BuildSpace {
       let bytes = 0
       for (const { key, value } of found) {
         bytes += key.length + value.length
-        const answer = decodeAnswer(value)
+        const { answer } = decodeLastChange(value)
         if (answer === undefined || out.length === options.limit) continue
         out.push({ key: keys.keyOfState(key), value: answer })
         left -= value.length
@@ -81,21 +79,19 @@ export class BuildSpace {
     return out
   }
 
-  /** Returns the encoded records of the keys after `behind`. `keyOfState` decodes an entry's key. */
-  async storedRecords(
+  /** Visits the encoded records of the keys after `behind`. Each entry's key has a state's key after its head. */
+  async visitRecords(
     behind: string | undefined,
     limit: number,
     maxBytes: number,
-    out: ByteWriter,
-  ): Promise<PackedEntries[]> {
+    visitor: EntryVisitor,
+  ): Promise<void> {
     const { to } = keys.kindRange(this.build, 's')
     const start = keys.stateKey(this.build, behind ?? '')
     const options = { from: behind === undefined ? start : successor(start), to, limit, maxBytes }
-    if (this.map.scanPacked) return this.map.scanPacked(options, out)
-    return (await this.map.scan(options)).map(({ key, value }) => ({
-      bytes: joinBytes(key, value),
-      bounds: [0, key.length, key.length + value.length],
-    }))
+    if (this.map.visit) return this.map.visit(options, visitor)
+    for (const { key, value } of await this.map.scan(options))
+      visitor(joinBytes(key, value), 0, key.length, key.length, key.length + value.length)
   }
 
   /** Keys changed after a change's number, oldest change first, with what they are now. */
@@ -103,15 +99,15 @@ export class BuildSpace {
     after: number,
     limit: number,
     maxBytes?: number,
-  ): Promise<{ found: { sequence: number; key: string; record: KeyRecord }[]; isTruncated: boolean }> {
+  ): Promise<{ found: { sequence: number; key: string; change: LastChange }[]; isTruncated: boolean }> {
     const { to } = keys.kindRange(this.build, 'f')
     const feed = await this.map.scan({ from: keys.feedKey(this.build, after + 1), to, limit })
     const names = feed.map((e) => decodeText<string>(e.value))
-    const records = await this.records(names, maxBytes)
-    const found = records.map((record, i) => ({
+    const records = await this.#encodedRecords(names, maxBytes)
+    const found = records.map((bytes, i) => ({
       sequence: keys.sequenceOfFeed(feed[i].key),
       key: names[i],
-      record: record!,
+      change: decodeLastChange(bytes!),
     }))
     return { found, isTruncated: found.length < feed.length }
   }

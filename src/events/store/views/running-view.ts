@@ -388,12 +388,10 @@ export class RunningView {
     const reset = after > 0 && Math.floor(after / 2 ** 32) !== space.build
     const from = reset || after === 0 ? space.build * 2 ** 32 : after
     const { found, isTruncated } = await space.changed(from, limit, maxBytes)
-    const changes = found.map(({ sequence, key, record }): ViewChange => {
-      const kind = !reset && after > 0 && record.corrected > after ? 'correction' : 'advance'
-      const { answer, before, changedAt } = record
-      const positions = this.#named(changedAt)
-      const old = kind === 'correction' ? value(before) : undefined
-      return { view: this.name, key, sequence, kind, old, new: value(answer), positions }
+    const changes = found.map(({ sequence, key, change }): ViewChange => {
+      const kind = !reset && after > 0 && change.corrected > after ? 'correction' : 'advance'
+      const old = kind === 'correction' ? change.before : undefined
+      return { view: this.name, key, sequence, kind, old, new: change.answer, positions: this.#named(change.changedAt) }
     })
     return { changes, next: found.at(-1)?.sequence ?? from, reset, ...(isTruncated && { isTruncated }) }
   }

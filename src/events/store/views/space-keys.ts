@@ -81,7 +81,8 @@ export function buildOfDiscarded(key: Uint8Array): number {
 }
 
 export type Kind = 'm' | 's' | 'n' | 'k' | 'e' | 'f'
-const head = 6
+/** The length of a key up to and including its kind. */
+export const head = 6
 
 function begin(build: number, kind: Kind, rest: number): Uint8Array<ArrayBuffer> {
   const key = new Uint8Array(head + rest)
@@ -113,12 +114,8 @@ export function stateKey(build: number, key: string): Uint8Array {
   out.set(text, head)
   return out
 }
-export function keyOfState(bytes: Uint8Array, start = 0, end = bytes.length): string {
-  // A short ASCII key is made faster than the decoder is called.
-  let key = ''
-  let at = start + head
-  if (end <= at + 12) for (; at < end && bytes[at] < 0x80; at++) key += String.fromCharCode(bytes[at])
-  return at === end ? key : decoder.decode(bytes.subarray(start + head, end))
+export function keyOfState(bytes: Uint8Array): string {
+  return decoder.decode(bytes.subarray(head))
 }
 
 export function keyedMark(build: number, kind: 'n' | 'k', key: string, mark: Mark): Uint8Array {

@@ -35,6 +35,12 @@ export interface KeyRecord extends Snapshot {
   readonly changedAt: readonly number[]
 }
 
+/** The part of a key record that readers get, with parsed answers. */
+export interface LastChange extends Pick<KeyRecord, 'corrected' | 'changedAt'> {
+  readonly answer: unknown
+  readonly before: unknown
+}
+
 /** How far a build is. */
 export interface Progress {
   /** For each store whose it is, and up to which position its events are folded in. */
@@ -75,10 +81,10 @@ export function encodeKeyRecord(r: KeyRecord): Uint8Array {
   const changes = `"sequence":${r.sequence},"corrected":${r.corrected},"changedAt":[${r.changedAt}]`
   return utf8(`{${folded},${changes},"state":${r.state}${answer}${before}}`)
 }
-/** Returns the parsed answer of a key record, or undefined. */
-export function decodeAnswer(bytes: Uint8Array): unknown {
-  const { gone, state, answer = state } = decodeText<{ gone?: true; state: unknown; answer?: unknown }>(bytes)
-  return gone ? undefined : answer
+export function decodeLastChange(bytes: Uint8Array): LastChange {
+  const record = decodeText<LastChange & { gone?: true; state: unknown }>(bytes)
+  const { gone, state, answer = state, before, corrected, changedAt } = record
+  return { answer: gone ? undefined : answer, before, corrected, changedAt }
 }
 export function decodeKeyRecord(bytes: Uint8Array): KeyRecord {
   const { gone, ...read } = decodeText<any>(bytes)

@@ -10,10 +10,9 @@
  */
 
 import { DbError, Mutex } from '../../../base/index.ts'
-import type { ByteWriter } from '../../../encoding/index.ts'
 import type { Clock, Tasks } from '../../../io/ports.ts'
 import type { EventStore } from '../event-store.ts'
-import type { OrderedMap, PackedEntries } from '../ordered-map.ts'
+import type { EntryVisitor, OrderedMap } from '../ordered-map.ts'
 import { BuildSpace } from './build-space.ts'
 import type { BuildLimits } from './builder.ts'
 import { viewFromDefinition } from './definition.ts'
@@ -145,14 +144,8 @@ export interface Views {
   getAll(name: string, keys: readonly string[], maxBytes: number): Promise<unknown[]>
   /** Keys with answers, in the order of their UTF-8. A view of one state has the key ''. Errors as of `get`. */
   entries(name: string, options: EntriesOptions & ReadOptions): Promise<{ key: string; value: unknown }[]>
-  /** As `entries`, but returns the stored key records (view-record.ts), also of keys without an answer. */
-  records(
-    name: string,
-    behind: string | undefined,
-    limit: number,
-    maxBytes: number,
-    out: ByteWriter,
-  ): Promise<PackedEntries[]>
+  /** As `entries`, but visits the stored key records (view-record.ts), also of keys without an answer. */
+  visit(name: string, behind: string | undefined, limit: number, maxBytes: number, visitor: EntryVisitor): Promise<void>
   /**
    * What `get` would have answered. What is erased today counts as never received. Costs a fold from the nearest
    * snapshot that nothing later has come before. Errors: those of `get`; position_unknown; raise_exception (the view's code
@@ -335,8 +328,8 @@ class StoredViews implements Views {
     return space.answers(keys, maxBytes)
   }
 
-  async records(name: string, behind: string | undefined, limit: number, maxBytes: number, out: ByteWriter) {
-    return (await this.#view(name).answering(true)).space.storedRecords(behind, limit, maxBytes, out)
+  async visit(name: string, behind: string | undefined, limit: number, maxBytes: number, visitor: EntryVisitor) {
+    return (await this.#view(name).answering(true)).space.visitRecords(behind, limit, maxBytes, visitor)
   }
 
   async entries(name: string, { from, behind, limit, maxBytes, asOf, wait = true }: EntriesOptions & ReadOptions) {

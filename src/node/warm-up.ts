@@ -6,7 +6,6 @@ import { DbError, knobs, probe } from '../base/index.ts'
 import { PeriodicTask } from '../io/index.ts'
 import { Database, superuser } from '../sql/session/database/database.ts'
 import { ownSession } from '../sql/session/database/internal-sessions.ts'
-import type { Session } from '../sql/session/session.ts'
 import { SilentClient } from '../wire/pg/silent-client.ts'
 import type { OpenedDatabase } from './database.ts'
 
@@ -65,7 +64,7 @@ export class WarmUp {
     const { tasks, log, scheduler } = database.io
     const deadline = tasks.after(knobs.warmUpMs, () => this.#cancel('it took too long'))
     try {
-      const client = new SilentClient(session as Session, database.io)
+      const client = new SilentClient(session, database.io)
       for (const statement of statements) {
         await scheduler.pace('warm-up')
         if (session.cancelled !== undefined) throw session.cancelled

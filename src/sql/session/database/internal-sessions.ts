@@ -1,12 +1,12 @@
 /** Sessions of the node's own: what is computed for no client needs types and settings, too. */
 
 import { getOrInsert } from '../../../base/index.ts'
-import type { CommandContext, WorkerContext } from '../contexts.ts'
+import type { ClientSession, CommandContext, WorkerContext } from '../contexts.ts'
 import { Session } from '../session.ts'
 import { type Database, superuser } from './database.ts'
 
 /** @param role where a table's checks, triggers or indexes may call functions: its owner, who could run anything in them. */
-export function ownSession(database: Database, databaseOid: number, role: number): CommandContext {
+export function ownSession(database: Database, databaseOid: number, role: number): ClientSession {
   const user = database.catalog(databaseOid).role(role)?.name ?? ''
   return new Session(database, 0, databaseOid, role, { user, database: '', parameters: new Map(), client: '' })
 }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import pg from 'pg'
+import { releaseTest } from '../scale.ts'
 import { startNode } from './node-process.ts'
 
 const onLinux = { skip: process.platform !== 'linux' && 'reads /proc' }
@@ -118,5 +119,12 @@ test('CREATE TABLE AS waits for its temporary file, so large values do not pile 
     'create table t as select n, repeat(md5(n::text), 60000) v from generate_series(1, 200) n',
   )
   assert.equal(rowCount, 200)
+  assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
+})
+
+releaseTest('the smallest node joins on values of a megabyte', onLinux, async (t) => {
+  const { db, peakMiB } = await serve(t, 256)
+  await db.query('create table t as select n, repeat(md5(n::text), 40000) v from generate_series(1, 130) n')
+  assert.deepEqual((await db.query('select count(*)::int from t a join t b using (v)')).rows, [{ count: 130 }])
   assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
 })

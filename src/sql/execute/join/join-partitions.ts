@@ -79,7 +79,7 @@ export class JoinPartitions {
     this.#hasPeeked = options.hasPeeked
     const partitionsOf = ({ registers }: JoinSide): KeptRows[] => {
       const types = registers.map(options.typeOfRegister)
-      return Array.from({ length: partitionCount }, () => new KeptRows(types, 1 / (2 * partitionCount)))
+      return Array.from({ length: partitionCount }, () => new KeptRows(types, 1 / (2 * partitionCount), 1))
     }
     this.#rows = { left: partitionsOf(options.left), right: partitionsOf(options.right) }
   }

@@ -37,7 +37,7 @@ interface Block {
 }
 
 /** One row's work touches fewer blocks than this at a time. */
-const leastBlocks = 8
+const blocksPerRow = 8
 
 export class KeptRows {
   count = 0
@@ -47,6 +47,7 @@ export class KeptRows {
   #bytes = 0
   readonly #types: readonly (Type | undefined)[] | undefined
   readonly #share: number
+  readonly #leastBlocks: number
   #serializer: RowSerializer | undefined
   /** Rows from `#written` on. */
   #newest: Value[][] = []
@@ -66,8 +67,10 @@ export class KeptRows {
   /**
    * @param types of the rows' cells; where one is not known, rows stay in memory.
    * @param share of the memory for sorts and hashes that these rows may take.
+   * @param leastBlocks so many stay in memory whatever their size. One is enough for a single pass
    */
-  constructor(types: readonly (Type | undefined)[] | undefined, share = 1) {
+  constructor(types: readonly (Type | undefined)[] | undefined, share = 1, leastBlocks = blocksPerRow) {
+    this.#leastBlocks = leastBlocks
     this.#types = types
     this.#share = share
   }
@@ -263,7 +266,10 @@ export class KeptRows {
   /** Makes room for one more block, taking from those that were not asked for longest. */
   #evict(x: Account): void {
     const loaded = this.#loaded
-    while (loaded.length >= leastBlocks && this.#bytes > (x.session.cachedSettings.workMemory * this.#share) / 2) {
+    while (
+      loaded.length >= this.#leastBlocks &&
+      this.#bytes > (x.session.cachedSettings.workMemory * this.#share) / 2
+    ) {
       let oldest = 0
       for (let i = 1; i < loaded.length; i++) if (loaded[i].used < loaded[oldest].used) oldest = i
       const block = loaded[oldest]

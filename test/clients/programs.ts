@@ -12,10 +12,16 @@ const prelude = `import assert from 'node:assert/strict'
 import fs from 'node:fs'
 const open = async (...args) => (await import('${client}index.ts')).open(...args)
 const createPool = async (...args) => (await import('${client}pg.ts')).createPool(...args)
+process.once('SIGUSR2', () => console.error('kept alive by', process.getActiveResourcesInfo()))
 `
 
-/** A planted bug applies to the programs too. */
-const execArgv = process.env.PLANT ? ['--import', import.meta.resolve('../sim/negative/planted-import.ts')] : []
+const execArgv = [
+  // Node can deadlock with V8's background compilers when its event loop runs empty (nodejs/node#54918).
+  '--single-threaded',
+  ...['--import', import.meta.resolve('../../src/cli/own-modules.ts')],
+  // A planted bug applies to the programs too.
+  ...(process.env.PLANT ? ['--import', import.meta.resolve('../sim/negative/planted-import.ts')] : []),
+]
 
 /** A temporary working directory. Disposal kills its programs and removes it. */
 export class Programs implements AsyncDisposable {
@@ -35,9 +41,9 @@ export class Programs implements AsyncDisposable {
   /** Returns the output. Throws unless the program exits by itself, with status 0. */
   async run(source: string): Promise<string> {
     const child = this.start(source)
-    const timer = setTimeout(() => child.kill(), 50_000)
+    const timers = [setTimeout(() => child.kill('SIGUSR2'), 45_000), setTimeout(() => child.kill(), 50_000)]
     const [output, errors] = await Promise.all([text(child.stdout!), text(child.stderr!), this.#exits.get(child)])
-    clearTimeout(timer)
+    for (const timer of timers) clearTimeout(timer)
     if (child.exitCode !== 0) throw new Error(`ended with ${child.exitCode ?? child.signalCode}\n${output}\n${errors}`)
     return output.trim()
   }

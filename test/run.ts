@@ -20,6 +20,7 @@ import {
   batchesOf,
   defaultGroups,
   filesOf,
+  fillsMachine,
   longestFirst,
   onThreads,
   startsServers,
@@ -28,6 +29,7 @@ import {
 import { testsForChanges } from './runner/nearest.ts'
 import { allowedSkips, Report } from './runner/report.ts'
 import { runBatches } from './runner/runner.ts'
+import { scaled } from './scale.ts'
 
 const root = resolve(import.meta.dirname, '..')
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { resume: { type: 'string' } } })
@@ -55,6 +57,8 @@ mkdirSync(join(root, '.tmp'), { recursive: true })
 
 // A few spawned processes do not repay the build.
 if (batches.flat().filter(startsServers).length >= 8) process.env.LATTICE_TEST_BUILD = builtPackage(root)
+// The warm-up takes over a third of a short-lived node's CPU time. A release run and the installed package keep it.
+process.env.LATTICE_TEST_KNOBS ??= scaled('warmUpMs=1', '')
 
 // Against PostgreSQL itself, the tests of our own features skip themselves.
 const report = new Report(count, console.log, process.env.PGURL === undefined ? allowedSkips() : undefined, checkpoint)
@@ -68,8 +72,8 @@ const options = {
   spareLanes: process.env.LANES === undefined ? 1 : 0,
   isLate: () => performance.now() > startWithin * 1000,
 }
-for (const phase of Map.groupBy(batches, ([file]) => startsServers(file)).values())
-  await runBatches(longestFirst(phase), options)
+for (const [name, phase] of Map.groupBy(batches, ([file]) => (fillsMachine(file) ? 'alone' : startsServers(file))))
+  await runBatches(longestFirst(phase), name === 'alone' ? { ...options, lanes: 1, spareLanes: 0 } : options)
 const durations = [...report.durations].map(([file, seconds]) => `${seconds.toFixed(1)}\t${file}\n`)
 appendFileSync(join(root, '.tmp', 'durations.tsv'), durations.join(''))
 process.exitCode = report.end() ? 0 : 1

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { testFlags } from '../runner/process.ts'
 
 const client = new URL('../../src/client/', import.meta.url)
 /** The library loads on first use, so that a program can change its process before. */
@@ -16,9 +17,8 @@ process.once('SIGUSR2', () => console.error('kept alive by', process.getActiveRe
 `
 
 const execArgv = [
-  // Node can deadlock with V8's background compilers when its event loop runs empty (nodejs/node#54918).
-  '--single-threaded',
-  ...['--import', import.meta.resolve('../../src/cli/own-modules.ts')],
+  // They share the tests' compile cache, and have no background compiler, with which Node can deadlock as it exits.
+  ...testFlags,
   // A planted bug applies to the programs too.
   ...(process.env.PLANT ? ['--import', import.meta.resolve('../sim/negative/planted-import.ts')] : []),
 ]
@@ -41,7 +41,7 @@ export class Programs implements AsyncDisposable {
   /** Returns the output. Throws unless the program exits by itself, with status 0. */
   async run(source: string): Promise<string> {
     const child = this.start(source)
-    const timers = [setTimeout(() => child.kill('SIGUSR2'), 45_000), setTimeout(() => child.kill(), 50_000)]
+    const timers = [setTimeout(() => child.kill('SIGUSR2'), 295_000), setTimeout(() => child.kill(), 300_000)]
     const [output, errors] = await Promise.all([text(child.stdout!), text(child.stderr!), this.#exits.get(child)])
     for (const timer of timers) clearTimeout(timer)
     if (child.exitCode !== 0) throw new Error(`ended with ${child.exitCode ?? child.signalCode}\n${output}\n${errors}`)

@@ -26,7 +26,7 @@ async function serve(
     await client.end()
     await large.end()
   }
-  const node = await startNode(directory, { args: ['--memory', `${budgetMiB}MiB`] })
+  const node = await startNode(directory, { args: ['--memory', `${budgetMiB}MiB`], env: { LATTICE_TEST_KNOBS: '' } })
   const db = new pg.Client(node.url)
   t.after(async () => {
     await db.end()

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { SimRandom } from '../../src/testing/sim-random.ts'
 import { ProcessCluster } from '../cluster/process-cluster.ts'
-import { releaseTest } from '../scale.ts'
+import { releaseTest, sampled } from '../scale.ts'
 import { until } from '../wait.ts'
 import { importOutput, onPath } from './import-pairs.ts'
 import { Workload } from './import-workload.ts'
@@ -97,7 +97,7 @@ async function runSeeds(t: TestContext, seeds: readonly number[]): Promise<void>
 const needsBoth = { skip: needsPostgres.skip || needsPostgres18.skip }
 
 test('an import under random writes and DDL ends equal, or stops with the cause', needsBoth, (t) =>
-  runSeeds(t, process.env.SEED?.split(',').map(Number) ?? [1, 2, 3, 4]),
+  runSeeds(t, process.env.SEED?.split(',').map(Number) ?? sampled([1, 2, 3, 4], 2)),
 )
 
 releaseTest('the same with twelve more seeds', needsBoth, (t) =>

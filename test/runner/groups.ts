@@ -142,6 +142,9 @@ export function startsServers(file: string): boolean {
   return /^test\/(apps|brokers|browser|cluster|pack|sdk)\//.test(file) || launchers.test(textOf(file))
 }
 
+/** Whether the file runs while no other does. Its five clients expect an even spread, and a starved node sheds them. */
+export const fillsMachine = (file: string): boolean => file === 'test/sdk/sdk.test.ts'
+
 interface Group {
   readonly patterns: readonly string[]
   /** The most files that share a process. */

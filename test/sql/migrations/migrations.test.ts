@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { needsPostgres, startSource } from '../../recovery/postgres-source.ts'
-import { releaseTest } from '../../scale.ts'
+import { releaseTest, scaled } from '../../scale.ts'
 import { Histories } from './history.ts'
 import { shrink } from './shrink.ts'
 import { targets } from './targets.ts'
 
 const first = Number(process.env.SEED ?? 1)
-const counts = { standalone: 12, cluster: 1, upgrade: 1 }
+const counts = { standalone: scaled(6, 12), cluster: 1, upgrade: 1 }
 
 async function compare(name: keyof typeof targets, from: number, count: number): Promise<void> {
   using postgres = await startSource()

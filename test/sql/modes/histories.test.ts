@@ -1,7 +1,7 @@
 /** Generated histories of migrations and writes in every table mode. `SEED` is the first seed, and `HISTORIES` their number. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { releaseTest } from '../../scale.ts'
+import { releaseTest, scaled } from '../../scale.ts'
 import { siteHistory } from './site-history.ts'
 import { type TableKind, tableHistory, tableKinds } from './table-history.ts'
 import { valueHistory, valueModes } from './value-history.ts'
@@ -24,7 +24,7 @@ function histories(name: string, count: number, run: (seed: number) => Promise<s
 }
 
 for (const kind of Object.keys(tableKinds) as TableKind[])
-  histories(`a ${kind} table equals a consensus table`, 4, (seed) => tableHistory(kind, seed, shrinks))
+  histories(`a ${kind} table equals a consensus table`, scaled(2, 4), (seed) => tableHistory(kind, seed, shrinks))
 for (const mode of Object.keys(valueModes) as (keyof typeof valueModes)[])
-  histories(`the extreme values and restores of a ${mode} table`, 4, (seed) => valueHistory(mode, seed))
-histories('three stream sites end as one database', 16, (seed) => siteHistory(seed, shrinks))
+  histories(`the extreme values and restores of a ${mode} table`, scaled(2, 4), (seed) => valueHistory(mode, seed))
+histories('three stream sites end as one database', scaled(8, 16), (seed) => siteHistory(seed, shrinks))

@@ -53,7 +53,6 @@ export class StoredAnswer {
   readonly #start: number
   readonly #end: number
   readonly #first: number
-  #parsed: RowAnswer | undefined = undefined
 
   private constructor(bytes: Uint8Array, start: number, end: number, first: number) {
     this.#bytes = bytes
@@ -93,10 +92,6 @@ export class StoredAnswer {
   }
 
   get cells(): string {
-    return this.#answer.cells
-  }
-
-  get #answer(): RowAnswer {
-    return (this.#parsed ??= decodeLastChange(this.#bytes.subarray(this.#start, this.#end)).answer as RowAnswer)
+    return (decodeLastChange(this.#bytes.subarray(this.#start, this.#end)).answer as RowAnswer).cells
   }
 }

@@ -66,8 +66,7 @@ export class ReadCoordinator {
     const { io, replica } = this.#context
     return withRetries(io, level, 'read', async () => {
       const ring = replica.ringOf(keys[0])!
-      const placements =
-        ring.placements.length === 1 ? ring.placements : new Set(keys.map((key) => ring.of(rangeOf(key))))
+      const placements = new Set(keys.map((key) => ring.of(rangeOf(key))))
       const responses = await this.#ask(
         ring,
         placements,

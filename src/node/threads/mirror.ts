@@ -129,7 +129,7 @@ export class Mirror {
   }
 
   finish(): void {
-    // A commit may wait to end span locks, but the next transaction's calls can follow at once. It has no writes to lose.
+    // The next transaction's calls can follow at once, so this one must not wait. It has no writes to lose.
     if (!this.#session.closed && this.#session.block.commit() === WAIT) this.discard()
   }
 

@@ -452,8 +452,9 @@ export class ClusterTransaction extends TransactionState<ClusterStore> implement
     try {
       if (!this.ended && this.beforeCommit?.() === WAIT) return WAIT
       this.beforeCommit = undefined
-      if (!this.ended && this.#locks?.spans?.endAll() === WAIT) return WAIT
       const holdsLocks = reliesOnLocks && !this.ended && (this.lockCount > 0 || this.#strongLocks !== undefined)
+      // Span locks that nothing relies on are released with the row locks, as after a rollback.
+      if (!this.ended && (holdsLocks || !this.overlay.empty) && this.#locks?.spans?.endAll() === WAIT) return WAIT
       if (holdsLocks && this.overlay.empty && !this.pending.get('confirm', () => this.#confirmLocks())) return WAIT
       return this.#commit()
     } catch (error) {

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test'
 import { probeCounts, setKnobs } from '../../../src/base/index.ts'
 import type { Client } from '../../../src/client/index.ts'
 import { type SimCluster, simCluster } from '../../../src/testing/index.ts'
-import { Routing } from '../../../src/transaction/partitions/routing.ts'
+import { Routing, unlockSpanOperation } from '../../../src/transaction/partitions/routing.ts'
 import { gateway } from './placement.ts'
 
 async function start(
@@ -97,6 +97,20 @@ test('locks under a span lock outlive a lease transfer, a split and a crash of t
   }
   assert.ok(probeCounts.has('spanLockLost'))
   assert.equal(await one(db, 'select sum(n)::int from t'), 900)
+})
+
+test('a commit without writes or row locks releases its span lock without waiting', async (t) => {
+  const [, db, other] = await start(t, { spanLockMs: 60_000 })
+  await using tx = await db.begin()
+  await tx.query('savepoint s')
+  await tx.query(loop(1, 300, increment))
+  await tx.query('rollback to s')
+  assert.ok(probeCounts.has('spanLock'))
+  const asked = t.mock.method(Routing.prototype, 'ask').mock
+  await tx.commit()
+  assert.ok(asked.calls.every((call) => call.arguments[0] !== unlockSpanOperation))
+  await other.script("set lock_timeout = '1s'; update t set n = n + 1")
+  assert.equal(await one(db, 'select sum(n)::int from t'), 2000)
 })
 
 test('the right side of a split grants span locks at once', async (t) => {

@@ -37,7 +37,7 @@ export class MergedBatch implements EntryBatch {
 
   reset(): void {
     this.count = 0
-    this.slabs.length = 0
+    while (this.slabs.length > 0) this.slabs.pop()
   }
 
   add(slab: Slab, keyStart: number, keyEnd: number, valueStart: number, valueEnd: number, timestamp: number): void {

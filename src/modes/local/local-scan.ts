@@ -258,7 +258,7 @@ export class LocalScan extends PagedScan<LocalScanOptions> {
       if (count === 0) throw error
     }
     const vectors = columns.map((values) => valueVector(count < size ? values.slice(0, count) : values))
-    return new BareBatch(count, arena, x.r).with(this.produces(), vectors)
+    return new BareBatch(count, arena, x.r, this.produces(), vectors)
   }
 
   protected takeRow(x: Execution): void {

@@ -180,7 +180,7 @@ export class CopyWriter {
       vector.unbox(this.#arena)
       return vector
     })
-    return new BareBatch(rows.length, this.#arena, this.#x.r).with(registers, vectors)
+    return new BareBatch(rows.length, this.#arena, this.#x.r, registers, vectors)
   }
 
   #append({ writer, values, line }: CopiedRow): boolean {

@@ -85,10 +85,9 @@ export class Aggregator {
     const call = this.#call
     if (!keepsRows(call) && !call.code.suspends) return this.#states.add(groups, count, vectors, arena)
     if (this.#kept.length === 0) this.#kept = vectors.map(() => new ColumnStore())
-    for (const [k, column] of this.#kept.entries()) column.append(vectors[k], arena)
-    this.#keptGroups = withRoom(this.#keptGroups, this.#keptCount + count)
-    this.#keptGroups.set(groups.subarray(0, count), this.#keptCount)
-    this.#keptCount += count
+    for (let k = 0; k < vectors.length; k++) this.#kept[k].append(vectors[k], arena)
+    const kept = (this.#keptGroups = withRoom(this.#keptGroups, this.#keptCount + count))
+    for (let i = 0; i < count; i++) kept[this.#keptCount++] = groups[i]
   }
 
   addSaved(group: number, saved: unknown): void {

@@ -131,8 +131,8 @@ export class Groups {
     if (from > 0) for (let i = 0; i < count; i++) rows[i] = from + i
     this.returned += count
     for (const [, value] of constants) vectors.push(constantVector(value, count))
-    const bare = new BareBatch(count, arena, x.r)
-    taker.batch = (kept.length === 0 ? bare : new JoinedBatch(bare, this.#rows, rows, arena)).with(computed, vectors)
+    const bare = new BareBatch(count, arena, x.r, computed, vectors)
+    taker.batch = kept.length === 0 ? bare : new JoinedBatch(bare, this.#rows, rows, arena)
     return ROW
   }
 

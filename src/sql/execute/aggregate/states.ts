@@ -115,10 +115,12 @@ function loopOf(accumulator: Accumulator): Loop {
 }
 
 const noValues = new Float64Array(0)
+/** Never written. */
+const noWide: Wide = new Map()
 
 class DoubleStates implements States {
   protected acc = noValues
-  protected readonly wide: Wide = new Map()
+  protected wide = noWide
   protected readonly call: AggregateCall
   readonly #types: TypeContext
   readonly #accumulator: Accumulator
@@ -142,22 +144,28 @@ class DoubleStates implements States {
     this.#groups = groups
   }
 
-  add(groups: Int32Array, count: number, [arg]: readonly Vector[], arena: Arena): void {
-    const { acc, wide } = this
+  add(groups: Int32Array, count: number, args: readonly Vector[], arena: Arena): void {
+    const arg = args.length === 0 ? undefined : args[0]
+    const { acc } = this
     const accumulator = this.#accumulator
-    const stride = accumulator.initial.length
-    if (accumulator.result === 'count') {
+    if (arg === undefined || accumulator.result === 'count') {
       const nulls = arg?.nullFlags(arena) ?? noNulls
       if (this.#groups === 1 && nulls === noNulls) acc[0] += count
       else loopOf(accumulator)(acc, groups, 0, count, noValues, nulls)
     } else if (arg.unbox(arena)) {
-      const [loop, { numbers, nulls = noNulls }] = [loopOf(accumulator), arg]
+      const loop = loopOf(accumulator)
+      const { numbers, nulls = noNulls } = arg
       for (let i = 0; i < count && (i = loop(acc, groups, i, count, numbers, nulls)) < count; i++)
-        accumulator.take(acc, groups[i] * stride, wide, numbers[i])
+        this.#take(groups[i], numbers[i])
     } else {
       const values = arg.boxed()
-      for (let i = 0; i < count; i++) if (values[i] !== null) accumulator.take(acc, groups[i] * stride, wide, values[i])
+      for (let i = 0; i < count; i++) if (values[i] !== null) this.#take(groups[i], values[i])
     }
+  }
+
+  #take(group: number, value: Value): void {
+    if (this.wide === noWide) this.wide = new Map()
+    this.#accumulator.take(this.acc, group * this.#accumulator.initial.length, this.wide, value)
   }
 
   stateOf(group: number): unknown {

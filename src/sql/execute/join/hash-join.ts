@@ -391,7 +391,7 @@ export class HashJoin extends Join {
     if (count === 0) return END
     const nulls = this.leftKept.map(() => constantVector(null, count))
     this.batch = new JoinedBatch(
-      new BareBatch(count, arena, x.r).with(this.leftKept, nulls),
+      new BareBatch(count, arena, x.r, this.leftKept, nulls),
       this.#table!.rows,
       matches,
       arena,

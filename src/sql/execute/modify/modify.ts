@@ -501,7 +501,7 @@ export class Insert extends Write<InsertOptions> {
         late.map((n) => expressions[n - 1]!),
       )
       const vectors = [...early.map((n) => evaluateBatch(x, batch, expressions[n - 1]!)), ...drawn.vectors]
-      const rows = withGenerated(x, writer, new BareBatch(batch.count, batch.arena, x.r).with(filled, vectors))
+      const rows = withGenerated(x, writer, new BareBatch(batch.count, batch.arena, x.r, filled, vectors))
       if (!this.passes(x, rows, policies)) return declinedBatch
       const prepared = mayAppend ? { ...prepare(rows), read: () => writer.claimTail(x) } : prepare(rows)
       const valuesOf = boxing(writer, rows, given)

@@ -113,7 +113,7 @@ export class Replanning extends OneInput {
     const from = this.#returned
     const count = Math.min(batchCapacity, this.#heldRows - from)
     const vectors = this.#held.map((values) => valueVector(values.slice(from, from + count), count))
-    this.batch = new BareBatch(count, this.#arena, x.r).with(this.#outputs, vectors)
+    this.batch = new BareBatch(count, this.#arena, x.r, this.#outputs, vectors)
     this.#returned += count
     return ROW
   }

@@ -246,6 +246,7 @@ export class IndexScan extends BatchedScan {
   }
 
   #fill(x: Execution, wantsRows: boolean): Step {
+    if (this.#cursor instanceof SpanCursor && this.#cursor.isDone) return END
     if (this.#spans === undefined) this.#bind(x)
     const { index, unique } = this.options
     this.#cursor ??= new (wantsRows && (index !== undefined || unique) ? LookupCursor : SpanCursor)(

@@ -51,6 +51,11 @@ export class SpanCursor implements ScanCursor {
     return step
   }
 
+  /** Whether it has returned everything. */
+  get isDone(): boolean {
+    return this.#cursor === undefined && this.at === this.spans.length
+  }
+
   /** As `next`, but what it waits for is the execution's blocker. */
   protected read(limit: number, acceptsColumns: boolean): Step {
     return this.nextEntries(limit, limit, acceptsColumns)
@@ -123,6 +128,10 @@ export class LookupCursor extends SpanCursor {
   constructor(x: Execution, scan: Scan, spans: readonly KeySpan[]) {
     super(x, scan, spans)
     this.#fetch = RowFetch.take(scan.options.access.descriptor.storage)
+  }
+
+  override get isDone(): boolean {
+    return this.#fetch!.at === this.#fetch!.count && super.isDone
   }
 
   /** Returns the number of the span that an entry of the batch was found by. */
@@ -214,7 +223,8 @@ export class LookupCursor extends SpanCursor {
     const step = this.nextEntries(Math.min(limit, room), limit, false)
     if (step !== ROW) return step
     const { slabs, slab, keyStart, valueStart, valueEnd, timestamps, count } = this.batch
-    const [fetch, reader] = [this.#fetch!, this.scan.entryReader]
+    const fetch = this.#fetch!
+    const reader = this.scan.entryReader
     for (let i = 0; i < count; i++) {
       const entries = slabs[slab[i]]
       fetch.addEntry(

@@ -13,14 +13,16 @@ interface Loaded {
 }
 
 export abstract class Batch {
-  readonly count: number
-  readonly arena: Arena
+  // V8 defines the fields of a class with many subclasses far more slowly than it assigns them.
+  declare readonly count: number
+  declare readonly arena: Arena
   /** The columns that have been loaded, newest first. */
-  #loaded: Loaded | undefined = undefined
+  declare private loaded: Loaded | undefined
 
   constructor(count: number, arena: Arena) {
     this.count = count
     this.arena = arena
+    this.loaded = undefined
   }
 
   /** A register of an outer query is a constant. */
@@ -28,13 +30,13 @@ export abstract class Batch {
     let vector = this.cached(register)
     if (vector === undefined) {
       vector = this.load(register)
-      this.#loaded = { register, vector, next: this.#loaded }
+      this.loaded = { register, vector, next: this.loaded }
     }
     return vector
   }
 
   cached(register: number): Vector | undefined {
-    let loaded = this.#loaded
+    let loaded = this.loaded
     while (loaded !== undefined && loaded.register !== register) loaded = loaded.next
     return loaded?.vector
   }
@@ -129,14 +131,31 @@ class Extension extends Batch {
   }
 }
 
-/** Rows without columns of their own. */
+const none: readonly never[] = []
+
+/** Rows that have only the given columns. */
 export class BareBatch extends Batch {
   readonly #outer: readonly Value[]
+  readonly #registers: readonly number[]
+  readonly #vectors: readonly Vector[]
 
   /** @param outer the execution's registers */
-  constructor(count: number, arena: Arena, outer: readonly Value[]) {
+  constructor(
+    count: number,
+    arena: Arena,
+    outer: readonly Value[],
+    registers: readonly number[] = none,
+    vectors: readonly Vector[] = none,
+  ) {
     super(count, arena)
     this.#outer = outer
+    this.#registers = registers
+    this.#vectors = vectors
+  }
+
+  override cached(register: number): Vector | undefined {
+    const at = this.#registers.indexOf(register)
+    return at < 0 ? super.cached(register) : this.#vectors[at]
   }
 
   protected load(register: number): Vector {

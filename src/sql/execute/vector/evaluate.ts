@@ -28,12 +28,14 @@ export function evaluate(x: Execution, batch: Batch, expression: Expression): Ve
 
 /** Puts rows of a batch into the registers that an expression reads. */
 export class RowLoader {
-  readonly #registers: readonly number[]
-  readonly #vectors: readonly Vector[]
+  readonly #registers: number[] = []
+  readonly #vectors: Vector[] = []
 
   constructor(batch: Batch, registers: Iterable<number>) {
-    this.#registers = [...registers]
-    this.#vectors = this.#registers.map((register) => batch.column(register))
+    for (const register of registers) {
+      this.#registers.push(register)
+      this.#vectors.push(batch.column(register))
+    }
   }
 
   load(x: Execution, row: number): Execution {
@@ -167,7 +169,8 @@ function compute(x: Execution, batch: Batch, term: Term): Vector {
     case 'null':
     case 'not null': {
       const nulls = compute(x, batch, shape.arg).nullFlags(arena)
-      const [out, flip] = [arena.numbers(), shape.kind === 'null' ? 0 : 1]
+      const out = arena.numbers()
+      const flip = shape.kind === 'null' ? 0 : 1
       for (let i = 0; i < count; i++) out[i] = nulls[i] ^ flip
       return numberVector('boolean', out, undefined, count)
     }

@@ -40,7 +40,7 @@ export class FullBatches implements BatchSource {
     if (kept === undefined) return this.batch === undefined ? END : ROW
     const rows = storedRange(kept, 0, kept.count, this.#arena, x.r)
     const vectors = this.#registers.map((register) => rows.column(register))
-    this.batch = new BareBatch(kept.count, this.#arena, x.r).with(this.#registers, vectors)
+    this.batch = new BareBatch(kept.count, this.#arena, x.r, this.#registers, vectors)
     return ROW
   }
 

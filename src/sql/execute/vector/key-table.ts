@@ -125,7 +125,8 @@ export class KeyTable {
 
   /** Numbers the codes, unless one is below its predecessor. A table that is read in key order then needs no hashing. */
   #appendAscending(count: number, out: Int32Array): boolean {
-    const [keys, own] = [this.#keys, codes]
+    const keys = this.#keys
+    const own = codes
     let last = this.count - 1
     let before = last < 0 ? Number.NEGATIVE_INFINITY : keys[last]
     for (let i = 0; i < count; i++) {
@@ -256,8 +257,12 @@ export class KeyTable {
 
   #search(count: number, out: Int32Array, adds: boolean): void {
     const width = this.#width
-    const [keys, slots, own, shift] = [this.#keys, this.#slots, codes, this.#shift]
-    const [mask, byString] = [slots.length - 1, this.#byString]
+    const keys = this.#keys
+    const slots = this.#slots
+    const own = codes
+    const shift = this.#shift
+    const mask = slots.length - 1
+    const byString = this.#byString
     let size = this.count
     // A pass of its own lets the processor wait for several slots at once.
     for (let i = 0; i < count; i++)

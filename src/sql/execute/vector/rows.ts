@@ -94,7 +94,7 @@ export class BatchReader implements BatchSource {
     const count = this.#count
     if (count === 0) return END
     const vectors = this.#columns.map((values) => valueVector(values, count))
-    this.batch = new BareBatch(count, this.#arena, x.r).with(this.#registers!, vectors)
+    this.batch = new BareBatch(count, this.#arena, x.r, this.#registers!, vectors)
     this.#count = this.#bytes = 0
     this.pauseAfter = Math.max(0, this.pauseAfter - count)
     return ROW

@@ -103,7 +103,8 @@ export class StoredBatch extends Batch {
   #columnsOf(column: number): (NumberColumn | StringColumn | null | undefined)[] {
     const { access } = this.#source
     const places = this.#locate()
-    const [slabs, ends] = [this.#slabs, this.#ends]
+    const slabs = this.#slabs
+    const ends = this.#ends
     const out: (NumberColumn | StringColumn | null | undefined)[] = newValues(slabs.length)
     for (let s = 0, layout = -1, position = -1; s < slabs.length; s++) {
       const { columns } = slabs[s]
@@ -210,7 +211,9 @@ export class StoredBatch extends Batch {
     const columns = this.#columnsOf(column)
     const entries = new Vector(count)
     const slabs: Slab[] = []
-    const [starts, ends, codes] = [arena.integers(), arena.integers(), arena.integers()]
+    const starts = arena.integers()
+    const ends = arena.integers()
+    const codes = arena.integers()
     entries.bytes = { type: access.types[column - 1], slabs, starts, ends }
     let size = 0
     let dictionary: StringColumn | undefined
@@ -349,7 +352,9 @@ function tupleNumbers(
   if (position < 0) return fillMissing(access.missing[column - 1], from, from + 1, vector, arena) ? from + 1 : -1
   const { kinds, offsets, endsStart, variableStart } = layout
   const end = id === layout.id ? to : from + 1
-  const [kind, offset, out] = [kinds[position], offsets[position], vector.numbers]
+  const kind = kinds[position]
+  const offset = offsets[position]
+  const out = vector.numbers
   const nullByte = 2 + (position >> 3)
   const nullBit = 1 << (position & 7)
   let i = from

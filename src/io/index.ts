@@ -1,6 +1,7 @@
 export type * from './broker.ts'
 export * from './fair-queue.ts'
 export type * from './machine.ts'
+export { maxAdmittedRequests } from './memory-admission.ts'
 export * from './object-store.ts'
 export * from './open-object-store.ts'
 export * from './periodic-task.ts'

@@ -129,12 +129,51 @@ test('a statement that others wait for overtakes long work', async () => {
 
 test('while memory is scarce, its largest holder runs first', async () => {
   using m = machine()
-  const [large, largest, small] = [5, 9, 0].map((bytes, role) => m.long(role, { scarceBytes: () => bytes }))
+  const [large, largest, small] = [5, 9, 0].map((bytes, role) =>
+    m.long(role, { isMemoryScarce: () => true, scarceBytes: () => bytes }),
+  )
+  for (const task of [large, largest, small]) task.markLarge()
   await m.turns(50)
   assert.deepEqual(
     [large, largest, small].map(({ share }) => share.cpuMicros > 0),
     [false, true, true],
   )
+})
+
+test('while memory is scarce, four large requests advance, and the next takes the place of one that ends', async () => {
+  using m = machine()
+  let isScarce = true
+  const tasks = Array.from({ length: 8 }, (_, role) => m.long(role, { isMemoryScarce: () => isScarce }))
+  for (const task of tasks.slice(0, 7)) task.markLarge()
+  const haveRun = async (): Promise<string> => {
+    await m.turns(100)
+    return tasks.map(({ share }) => Number(share.cpuMicros > 0)).join('')
+  }
+  assert.equal(await haveRun(), '11110001')
+  m.scheduler.memory.forget(tasks[0])
+  assert.equal(await haveRun(), '11111001')
+  isScarce = false
+  assert.equal(await haveRun(), '11111111')
+})
+
+test('large requests wait while the admitted ones read the disk, but not while those stay blocked', async () => {
+  using m = machine()
+  const owner = { isMemoryScarce: () => true }
+  for (let i = 0; i < 4; i++) {
+    const blocked = m.taskOf(1, owner)
+    blocked.markLarge()
+    await blocked.yield()
+    blocked.suspend()
+  }
+  const waiting = m.long(2, owner)
+  waiting.markLarge()
+  const client = m.taskOf(3)
+  await m.turns(100, () => m.run(client, 10_000))
+  assert.equal(waiting.share.cpuMicros, 0)
+  await m.turns(110, () => m.run(client, 10_000))
+  const before = waiting.share.cpuMicros
+  await m.turns(20, () => m.run(client, 10_000))
+  assert.ok(waiting.share.cpuMicros - before > 10 * knobs.contendedSliceMicros)
 })
 
 test('overload keeps turns short, and a quiet role overtakes the backlog', async () => {

@@ -7,6 +7,7 @@
  */
 import { floatZero, knobs, probe } from '../base/index.ts'
 import { FairQueue, Share } from './fair-queue.ts'
+import { MemoryAdmission } from './memory-admission.ts'
 import type { Clock, Tasks, Timer } from './ports.ts'
 import { Stalls, stallMicros } from './stalls.ts'
 import { defaultWeight, Task, type TaskOwner } from './task.ts'
@@ -20,8 +21,6 @@ const contentionMicros = 500_000
 const anticipationMs = 1
 /** Estimate: a client that has paused before this many statements in a row will pause again. */
 const maxLateRequests = 8
-/** Tasks that hold more memory overtake a task for at most this long. */
-const maxMemoryWaitMicros = 2_000_000
 const backgroundWeight = defaultWeight / 2
 
 interface Waiter {
@@ -34,6 +33,7 @@ interface Waiter {
 export class Scheduler {
   readonly clock: Clock
   readonly stalls = new Stalls()
+  readonly memory = new MemoryAdmission()
   /** By role. The node's own work has the key 0. */
   readonly shares = new Map<number, Share>()
   /** The running time so far of all tasks, and of short statements. */
@@ -164,7 +164,7 @@ export class Scheduler {
   /** The methods below are for `Task`. */
   enqueue(task: Task): Promise<void> {
     this.suspend(task)
-    const isLong = task.isLong || (task.owner.scarceBytes?.() ?? 0) > 0
+    const isLong = task.isLong || this.memory.restricts(task)
     const isPromoted = isLong && task.owner.isUrgent?.() === true
     if (isPromoted) probe('taskPromoted')
     return new Promise((resolve) => void this.#add(isLong && !isPromoted ? this.#long : this.#short, task, resolve))
@@ -217,6 +217,7 @@ export class Scheduler {
   finish(task: Task): void {
     this.suspend(task)
     task.idleSince = this.#suspendedAt
+    this.memory.forget(task)
   }
 
   #noteShort(task: Task, now: number, micros: number): void {
@@ -296,17 +297,14 @@ export class Scheduler {
 
   #dispatchLong(): void {
     const now = this.clock.monotonicMicros()
-    const waiter = this.#nextLong(now)
+    const waiter = this.memory.next(this.#long, now)
+    if (waiter === undefined) return this.#requestTurnLater()
     const sinceShort = now - this.#shortBeside(waiter.task)
     const credit = this.#creditOf(now)
     const isExpected = Math.max(sinceShort, now - this.#promptAt) < anticipationMs * 1000
     if (knobs.anticipation && credit < 0 && (this.isCrowded || isExpected)) {
       probe('anticipation')
-      this.#anticipating ??= this.#tasks.after(anticipationMs, () => {
-        this.#anticipating = undefined
-        this.#requestTurn()
-      })
-      return
+      return this.#requestTurnLater()
     }
     const isContended = this.isCrowded || sinceShort < contentionMicros || now - this.#foreignAt < contentionMicros / 20
     const owed = Math.min(credit, this.#turnMicros)
@@ -314,20 +312,11 @@ export class Scheduler {
     this.#grant(this.#long, waiter, isContended ? Math.max(knobs.contendedSliceMicros, owed) : knobs.idleSliceMicros)
   }
 
-  /** While memory is scarce, its largest holder runs in the place of the other holders, to finish and release it. */
-  #nextLong(now: number): Waiter {
-    const first = this.#long.next()
-    let most = first.task.owner.scarceBytes?.() ?? 0
-    if (most === 0 || now - first.since > maxMemoryWaitMicros) return first
-    let [largest, small]: [Waiter, Waiter?] = [first]
-    for (const waiter of this.#long) {
-      const bytes = waiter.task.owner.scarceBytes?.() ?? 0
-      if (waiter.task.owner.isUrgent?.()) return waiter
-      if (bytes > most) [largest, most] = [waiter, bytes]
-      else if (bytes === 0 && waiter.since < (small?.since ?? Number.POSITIVE_INFINITY)) small = waiter
-    }
-    if (largest !== first) probe('queuedForMemory')
-    return small !== undefined && small.since < largest.since ? small : largest
+  #requestTurnLater(): void {
+    this.#anticipating ??= this.#tasks.after(anticipationMs, () => {
+      this.#anticipating = undefined
+      this.#requestTurn()
+    })
   }
 
   #grant(queue: FairQueue<Waiter>, waiter: Waiter, micros: number): void {

@@ -11,6 +11,7 @@ export interface TaskOwner {
   describe(): string
   /** Whether other work waits for it, as for its locks. */
   isUrgent?(): boolean
+  isMemoryScarce?(): boolean
   /** While memory is scarce and the task holds much of it: its bytes. Otherwise 0. */
   scarceBytes?(): number
 }
@@ -49,6 +50,11 @@ export class Task {
 
   suspend(): void {
     this.scheduler.suspend(this)
+  }
+
+  /** Until the request ends, it may have to wait while memory is scarce (memory-admission.ts). */
+  markLarge(): void {
+    this.scheduler.memory.large.add(this)
   }
 
   /** Ends a request. The next one starts in the class of short statements. */

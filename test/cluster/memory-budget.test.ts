@@ -16,7 +16,7 @@ async function serve(
   t: TestContext,
   budgetMiB: number,
   prepare?: string,
-): Promise<{ db: pg.Client; peakMiB(): number }> {
+): Promise<{ db: pg.Client; url: string; peakMiB(): number }> {
   const directory = mkdtempSync(join(tmpdir(), 'lattice-budget-'))
   if (prepare !== undefined) {
     const large = await startNode(directory)
@@ -35,7 +35,7 @@ async function serve(
   })
   await db.connect()
   const status = (): string => readFileSync(`/proc/${node.pid}/status`, 'utf8')
-  return { db, peakMiB: () => Number(/VmHWM:\s*(\d+)/.exec(status())![1]) / 1024 }
+  return { db, url: node.url, peakMiB: () => Number(/VmHWM:\s*(\d+)/.exec(status())![1]) / 1024 }
 }
 
 test('a statement that cannot fit fails before it allocates, and its session goes on', onLinux, async (t) => {
@@ -126,5 +126,22 @@ releaseTest('the smallest node joins on values of a megabyte', onLinux, async (t
   const { db, peakMiB } = await serve(t, 256)
   await db.query('create table t as select n, repeat(md5(n::text), 40000) v from generate_series(1, 130) n')
   assert.deepEqual((await db.query('select count(*)::int from t a join t b using (v)')).rows, [{ count: 130 }])
+  assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
+})
+
+releaseTest('the smallest node completes most of ninety large statements that come at once', onLinux, async (t) => {
+  const { db, url, peakMiB } = await serve(t, 256)
+  await db.query('create table t as select n, md5(n::text) v from generate_series(1, 60000) n; analyze')
+  const pool = new pg.Pool({ connectionString: url, max: 90 })
+  for (const text of [
+    'select * from t order by v offset 59999',
+    'select count(*) from t a join t b using (v)',
+    'create temp table c on commit drop as select * from t where n < 20000',
+  ]) {
+    const outcomes = await Promise.allSettled(Array.from({ length: 90 }, () => pool.query(text)))
+    const codes = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason.code : []))
+    assert.ok(codes.length < 30 && codes.every((code) => code === '53200'), `${text}: ${codes}`)
+  }
+  await pool.end()
   assert.ok(peakMiB() <= 256, `${peakMiB()} MiB`)
 })

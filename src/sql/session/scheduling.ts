@@ -20,6 +20,7 @@ export function taskOf(session: CommandContext): Task {
     {
       isBackground,
       describe: () => fingerprint(session.latestStatement.text).slice(0, maxDescribedLength) || 'internal session',
+      isMemoryScarce: () => session.database.memory.isScarce,
       scarceBytes: () => session.memory.scarceBytes,
       isUrgent: () => session.cancelled !== undefined || session.owner.blocksOthers,
     },

@@ -2,7 +2,7 @@
  * The memory accounts of a thread's SQL layer, and its response to pressure:
  *
  *   store ─┬─ transactions                            above the queries' share   caches shrink
- *          ├─ plans                                   above half the limit       operators spill early, and large statements run one by one
+ *          ├─ plans                                   above half the limit       operators spill early, and few large statements advance
  *          ├─ feeds                                   above the limit            the largest statement fails
  *          └─ sessions ── role ── session ── statement
  */

@@ -45,6 +45,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
   reserve(bytes: number): void {
     this.#require(bytes)
     this.charge(bytes)
+    if (bytes > knobs.memoryQuantumBytes) this.#session.task.markLarge()
   }
 
   get spillBytes(): number {
@@ -54,6 +55,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
   holdWrites(bytes: number): void {
     const grows = bytes > this.#writes.used
     this.#writes.resize(bytes)
+    if (grows && bytes > knobs.memoryQuantumBytes) this.#session.task.markLarge()
     if (bytes > 0) this.#node.guard?.check()
     if (grows) this.#requireOfRole(0)
     else this.#publishRole()
@@ -120,6 +122,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
   close(): void {
     this.account.close()
     this.#writes.close()
+    this.#session.task.scheduler.memory.forget(this.#session.task)
     this.charge(0)
   }
 }

@@ -1,6 +1,7 @@
 /** Parsed copies of the settings that every statement or row reads. */
 
 import { knobs } from '../../../base/index.ts'
+import { maxAdmittedRequests } from '../../../io/index.ts'
 import type { Isolation } from '../../../transaction/index.ts'
 import type { CommandContext } from '../contexts.ts'
 import { memoryCeiling } from './roles.ts'
@@ -40,8 +41,13 @@ export class CachedSettings {
     const {
       store: { budget, active },
       memory,
+      io,
     } = this.#session.database
-    if (memory.isScarce) return Math.min(this.#workMemory, memory.sessions.limit / 4 / Math.max(4, active.size))
+    if (memory.isScarce) {
+      // Of the large requests, only the admitted ones grow.
+      const growing = maxAdmittedRequests + Math.max(0, active.size - io.scheduler.memory.large.size)
+      return Math.min(this.#workMemory, memory.sessions.limit / 4 / growing)
+    }
     if (budget === undefined) return this.#workMemory
     return Math.min(this.#workMemory, Math.max(knobs.minWorkMemory, budget.queries / Math.max(1, active.size)))
   }

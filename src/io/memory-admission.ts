@@ -45,10 +45,7 @@ export class MemoryAdmission {
   next<T extends Waiting>(queue: FairQueue<T>, now: number): T | undefined {
     const first = queue.next()
     if (!this.restricts(first.task)) return first
-    if (now - first.since > maxWaitMicros && now - this.#overdueAt > overdueIntervalMicros) {
-      this.#overdueAt = now
-      return first
-    }
+    if (now - first.since > maxWaitMicros && now - this.#overdueAt > overdueIntervalMicros) return first
     this.#admit(queue, now)
     let largest: T | undefined
     let small: T | undefined
@@ -62,6 +59,11 @@ export class MemoryAdmission {
     const chosen = small !== undefined && (largest === undefined || small.since < largest.since) ? small : largest
     if (chosen !== first) probe('queuedForMemory')
     return chosen
+  }
+
+  /** Call it if the waiter from `next` does get its slice. */
+  noteGrant({ task, since }: Waiting, now: number): void {
+    if (now - since > maxWaitMicros && this.restricts(task)) this.#overdueAt = now
   }
 
   #admit(queue: Iterable<Waiting>, now: number): void {

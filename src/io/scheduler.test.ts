@@ -176,6 +176,16 @@ test('large requests wait while the admitted ones read the disk, but not while t
   assert.ok(waiting.share.cpuMicros - before > 10 * knobs.contendedSliceMicros)
 })
 
+test('requests that wait for memory get two slices a second between them, also beside short requests', async () => {
+  using m = machine()
+  const tasks = Array.from({ length: 12 }, (_, role) => m.long(role, { isMemoryScarce: () => true }))
+  for (const task of tasks) task.markLarge()
+  const client = m.taskOf(99)
+  const end = m.scheduler.clock.monotonicMicros() + 4_900_000
+  while (m.scheduler.clock.monotonicMicros() < end) await m.turns(1, () => m.run(client, 300))
+  assert.equal(tasks.slice(4).filter(({ share }) => share.cpuMicros > 0).length, 6)
+})
+
 test('overload keeps turns short, and a quiet role overtakes the backlog', async () => {
   using m = machine()
   const order: number[] = []

@@ -309,6 +309,7 @@ export class Scheduler {
     const isContended = this.isCrowded || sinceShort < contentionMicros || now - this.#foreignAt < contentionMicros / 20
     const owed = Math.min(credit, this.#turnMicros)
     this.#hasRunLong = true
+    this.memory.noteGrant(waiter, now)
     this.#grant(this.#long, waiter, isContended ? Math.max(knobs.contendedSliceMicros, owed) : knobs.idleSliceMicros)
   }
 

@@ -45,7 +45,12 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
   reserve(bytes: number): void {
     this.#require(bytes)
     this.charge(bytes)
-    if (bytes > knobs.memoryQuantumBytes) this.#session.task.markLarge()
+    this.#noteGrowth(bytes)
+  }
+
+  /** The scheduler would never forget a closed session. */
+  #noteGrowth(bytes: number): void {
+    if (bytes > knobs.memoryQuantumBytes && !this.#session.closed) this.#session.task.markLarge()
   }
 
   get spillBytes(): number {
@@ -55,7 +60,7 @@ export class SessionMemory implements StatementMemory, MemoryHolder, WriteCeilin
   holdWrites(bytes: number): void {
     const grows = bytes > this.#writes.used
     this.#writes.resize(bytes)
-    if (grows && bytes > knobs.memoryQuantumBytes) this.#session.task.markLarge()
+    if (grows) this.#noteGrowth(bytes)
     if (bytes > 0) this.#node.guard?.check()
     if (grows) this.#requireOfRole(0)
     else this.#publishRole()
